@@ -44,7 +44,7 @@ class FollowedRows {
   /// Returns the rows that are left after that time.
   Numbers clean(input::DeliveredRows& rows, Duration time = Seconds{10}) {
     clock->advance(time);
-    while (rows.erase_some(erase)) continue;
+    while (rows.erase_some_due_rows(erase)) continue;
     return left();
   }
   Numbers clean(input::PurgedRows& rows) {
@@ -235,10 +235,10 @@ TEST_CASE_METHOD(FollowedRows,
   read(rows, make_events("e", 100));
   route();
   CHECK_THROWS_AS(clean(rows), StorageError);
-  CHECK(rows.take_forgotten() == 0);
+  CHECK(rows.take_abandoned_row_count() == 0);
   locked.clear();
   (void)clean(rows);
-  CHECK(rows.take_forgotten() == left().size());
+  CHECK(rows.take_abandoned_row_count() == left().size());
   CHECK(left().size() >= 100);
   CHECK_FALSE(rows.holds_position());
 }

@@ -92,11 +92,11 @@ TEST_CASE("a log position is saved once a second while rows arrive, and every te
 
 TEST_CASE("a reconnecting reader resumes from the stored position only if another reader has changed it") {
   input::DurablePositions positions;
-  positions.note_was_written("1");
+  positions.on_metadata_written("1");
   positions.note_returned("2", 1, false);
-  positions.note_was_read("1");
+  positions.on_metadata_read("1");
   CHECK(positions.returned().position == "2");
-  positions.note_was_read("9");
+  positions.on_metadata_read("9");
   CHECK(positions.returned().position == "9");
   CHECK(positions.safe().position == "9");
 }

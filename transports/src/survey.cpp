@@ -78,12 +78,12 @@ void complete_topic(const brokers::Broker& broker, bool has_topic, Url& url, std
        {}});
 }
 
-Finding unreached(const std::string& why) {
+Finding unreachable_finding(const std::string& why) {
   return {Finding::Level::warning, "destination", why,
           "correct the URL, or start the destination; until then its events wait"};
 }
 
-Finding reach_broker(const brokers::Broker& broker, const Url& url) {
+Finding probe_broker(const brokers::Broker& broker, const Url& url) {
   brokers::Connector<brokers::IProducer> connector(broker, broker.producer, url);
   if (url.option("client_id") != nullptr)
     return {Finding::Level::ok,
@@ -94,12 +94,12 @@ Finding reach_broker(const brokers::Broker& broker, const Url& url) {
     (void)connector.connect();
     return {Finding::Level::ok, "destination", connector.with_broker_address("connected; nothing was sent"), {}};
   } catch (const TransportError& error) {
-    return unreached(connector.with_broker_address(error.what()));
+    return unreachable_finding(connector.with_broker_address(error.what()));
   }
 }
 
 #ifdef WAYBILL_WITH_HTTP
-Finding reach_web_server(Url url) {
+Finding probe_web_server(Url url) {
   const std::span<const OptionSpec> specs = transports::http_option_specs();
   std::erase_if(url.query, [&](const auto& option) {  // Those of shaping are not the transport's.
     return std::none_of(specs.begin(), specs.end(), [&](const OptionSpec& one) { return one.name == option.first; });
@@ -112,7 +112,7 @@ Finding reach_web_server(Url url) {
   server.port = url.port;
   const std::string address = server.to_string();
   const std::string why = transports::HttpClient(options).try_connection(address, options.connect_timeout);
-  if (!why.empty()) return unreached(address + ": " + why);
+  if (!why.empty()) return unreachable_finding(address + ": " + why);
   return {Finding::Level::ok,
           "destination",
           address + ": connected; nothing was sent, so its path and login are untried",
@@ -120,10 +120,10 @@ Finding reach_web_server(Url url) {
 }
 #endif
 
-Finding reach_destination(const Url& url) {
-  if (const brokers::Broker* broker = brokers::find_broker(url.scheme)) return reach_broker(*broker, url);
+Finding probe_destination(const Url& url) {
+  if (const brokers::Broker* broker = brokers::find_broker(url.scheme)) return probe_broker(*broker, url);
 #ifdef WAYBILL_WITH_HTTP
-  if (url.scheme == "http" || url.scheme == "https") return reach_web_server(url);
+  if (url.scheme == "http" || url.scheme == "https") return probe_web_server(url);
 #endif
   return {Finding::Level::ok, "destination", url.redacted() + " needs no connection to a server", {}};
 }
@@ -151,7 +151,7 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
       survey.findings.push_back({Finding::Level::warning, "destination", std::string{line}, {}});
   };
   (void)registry.open(survey.url, context);
-  survey.findings.insert(survey.findings.begin(), reach_destination(url));
+  survey.findings.insert(survey.findings.begin(), probe_destination(url));
   if (survey.findings.front().level == Finding::Level::ok)
     for (Finding& finding : durability_findings(brokers::with_safe_confirmation(survey.url)))
       survey.findings.push_back(std::move(finding));

@@ -39,7 +39,7 @@ constexpr std::chrono::minutes kAlarmTrustedFor{2};
 
 /// RabbitMQ writes these into a message, and its clients and plugins act on them. Those that a publisher is meant to
 /// set, such as `x-delay`, are not among them.
-bool is_rabbits_header(std::string_view name) {
+bool is_reserved_by_rabbitmq(std::string_view name) {
   constexpr std::array<std::string_view, 6> kNames{"x-death",         "x-delivery-count", "x-acquired-count",
                                                    "x-stream-offset", "x-received-from",  "x-shovelled"};
   return std::find(kNames.begin(), kNames.end(), name) != kNames.end() || name.starts_with("x-first-death-") ||
@@ -81,7 +81,7 @@ class AmqpProducer final : public IProducer {
     if (!failure_.empty()) return;
     const auto frame_bytes = static_cast<std::size_t>(api_.amqp_get_frame_max(connection_.state()));
     if (std::string why = amqp_limit_violation(message, frame_bytes); !why.empty())
-      return ready_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
+      return ready_receipts_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
     try {
       Channel& channel = channel_for(message.topic);
       channel.pending[++channel.published] = {tag, &message};
@@ -93,18 +93,20 @@ class AmqpProducer final : public IProducer {
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     try {
-      if (!ready_.empty() || !failure_.empty()) wait = {};
+      if (!ready_receipts_.empty() || !failure_.empty()) wait = {};
       while (const auto frame = connection_.next_frame(std::exchange(wait, {}))) handle_frame(*frame);
     } catch (const TransportError& error) {
       failure_ = error.what();
     }
-    receipts.insert(receipts.end(), ready_.begin(), ready_.end());
-    ready_.clear();
-    if (!failure_.empty()) throw TransportError(blocked_.empty() ? failure_ : blocked_);
+    receipts.insert(receipts.end(), ready_receipts_.begin(), ready_receipts_.end());
+    ready_receipts_.clear();
+    if (!failure_.empty()) throw TransportError(blocked_reason_.empty() ? failure_ : blocked_reason_);
   }
 
-  [[nodiscard]] std::string trouble() const override { return blocked_; }
-  [[nodiscard]] Hold hold() const override { return blocked_.empty() || alarm_.over() ? Hold::none : Hold::stall; }
+  [[nodiscard]] std::string trouble() const override { return blocked_reason_; }
+  [[nodiscard]] Hold hold() const override {
+    return blocked_reason_.empty() || alarm_validity_.over() ? Hold::none : Hold::stall;
+  }
 
  private:
   /// Each exchange has its own channel, as a missing or forbidden one closes it with all its messages unconfirmed.
@@ -135,7 +137,7 @@ class AmqpProducer final : public IProducer {
   void publish(amqp_channel_t channel, const Message& message) {
     headers_.clear();
     for (const auto& [name, value] : message.headers)
-      if (!is_rabbits_header(name))
+      if (!is_reserved_by_rabbitmq(name))
         headers_.push_back({amqp_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(value)}}});
     amqp_basic_properties_t properties{};
     properties._flags = AMQP_BASIC_CONTENT_TYPE_FLAG | AMQP_BASIC_HEADERS_FLAG | AMQP_BASIC_DELIVERY_MODE_FLAG |
@@ -156,10 +158,10 @@ class AmqpProducer final : public IProducer {
   void handle_frame(const amqp_frame_t& frame) {
     const amqp_method_t method = frame.frame_type == AMQP_FRAME_METHOD ? frame.payload.method : amqp_method_t{};
     if (method.id == AMQP_CONNECTION_BLOCKED_METHOD) {
-      blocked_ = "publishers are blocked: " + amqp_text(amqp_fields<amqp_connection_blocked_t>(method).reason);
-      alarm_ = Countdown{kAlarmTrustedFor};
+      blocked_reason_ = "publishers are blocked: " + amqp_text(amqp_fields<amqp_connection_blocked_t>(method).reason);
+      alarm_validity_ = Countdown{kAlarmTrustedFor};
     }
-    if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_.clear();
+    if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_reason_.clear();
     if (frame.channel == 0 || frame.channel > channels_.size()) return;
     Channel& channel = channels_[frame.channel - 1U];
     if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS)
@@ -172,7 +174,7 @@ class AmqpProducer final : public IProducer {
       handle_channel_close(channel, amqp_fields<amqp_channel_close_t>(method));
   }
 
-  static Receipt not_taken(const Unconfirmed& sent, const std::string& why) {
+  static Receipt no_topic_receipt(const Unconfirmed& sent, const std::string& why) {
     return {sent.tag, Receipt::Kind::no_topic,
             "exchange '" + sent.message->topic + "', routing key '" + sent.message->routing_key + "': " + why};
   }
@@ -183,7 +185,7 @@ class AmqpProducer final : public IProducer {
         (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
     const auto returned = std::erase_if(channel.pending, [&](const auto& one) {
       if (one.second.message->id != id) return false;
-      ready_.push_back(not_taken(
+      ready_receipts_.push_back(no_topic_receipt(
           one.second, "no queue is bound to take it (NO_ROUTE); no_subscriber=deliver would count it as delivered"));
       return true;
     });
@@ -195,7 +197,8 @@ class AmqpProducer final : public IProducer {
     const auto last = channel.pending.upper_bound(confirm.delivery_tag);
     auto one = confirm.multiple != 0 ? channel.pending.begin() : channel.pending.lower_bound(confirm.delivery_tag);
     for (; one != last; one = channel.pending.erase(one))
-      ready_.push_back(taken ? Receipt{one->second.tag} : not_taken(one->second, "a queue is full or down (nack)"));
+      ready_receipts_.push_back(taken ? Receipt{one->second.tag}
+                                      : no_topic_receipt(one->second, "a queue is full or down (nack)"));
   }
 
   void handle_channel_close(Channel& channel, const amqp_channel_close_t& close) {
@@ -211,7 +214,7 @@ class AmqpProducer final : public IProducer {
     const bool names_some = std::any_of(channel.pending.begin(), channel.pending.end(), is_named);
     const Receipt::Kind blame = of_message ? Receipt::Kind::suspect : Receipt::Kind::no_topic;
     for (const auto& one : channel.pending)
-      ready_.push_back({one.second.tag, names_some && !is_named(one) ? Receipt::Kind::again : blame, why});
+      ready_receipts_.push_back({one.second.tag, names_some && !is_named(one) ? Receipt::Kind::again : blame, why});
     channel = Channel{channel.number};
     amqp_channel_close_ok_t answer{};
     connection_.require(watchdog_.watch([&] {
@@ -225,9 +228,9 @@ class AmqpProducer final : public IProducer {
   bool mandatory_;
   std::deque<Channel> channels_;
   std::vector<amqp_table_entry_t> headers_;
-  std::vector<Receipt> ready_;
-  std::string blocked_;
-  Countdown alarm_{Duration{0}};
+  std::vector<Receipt> ready_receipts_;
+  std::string blocked_reason_;
+  Countdown alarm_validity_{Duration{0}};
   std::string failure_;
 };
 

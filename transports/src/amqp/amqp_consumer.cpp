@@ -52,15 +52,15 @@ amqp_field_value_t amqp_stream_offset(AmqpPlace::Start start) {
 class AmqpConsumer final : public IConsumer {
  public:
   AmqpConsumer(const Settings& settings, const Host& host)
-      : settings_(settings), connection_(settings, host, kHeartbeat), place_(settings) {}
+      : settings_(settings), connection_(settings, host, kHeartbeat), read_position_(settings) {}
   ~AmqpConsumer() override { connection_.leave(); }
 
   std::vector<Message> receive(Duration wait) override {
     unacknowledged_.clear();
-    if (caller_absence_.over()) place_.fall_behind();
-    keep_within_room();
+    if (slow_caller_timer_.over()) read_position_.fall_behind();
+    cancel_if_prefetch_unsuitable();
     if (prefetch_ == 0 && channel_ != 0) read(Duration{0}, settings_.in_flight);  // These came before the cancellation.
-    if (arrived_.empty() && (prefetch_ == 0 || place_.needs_resubscribe())) subscribe();
+    if (arrived_.empty() && (prefetch_ == 0 || read_position_.needs_resubscribe())) subscribe();
     read(wait, settings_.in_flight);
     if (arrived_.empty()) check_liveness_if_due();
     std::vector<Message> messages;
@@ -69,10 +69,10 @@ class AmqpConsumer final : public IConsumer {
       messages.push_back(std::move(arrived_.front().message));
       unacknowledged_.push_back(std::move(arrived_.front().ack));
     }
-    if (messages.size() == settings_.in_flight) place_.fall_behind();
+    if (messages.size() == settings_.in_flight) read_position_.fall_behind();
     if (!messages.empty()) next_liveness_check_ = Countdown{Duration{0}};
-    if (!place_.is_stream() && prefetch_ > 0) watch_length(messages.empty());
-    caller_absence_ = Countdown{kMoment};
+    if (!read_position_.is_stream() && prefetch_ > 0) request_queue_length_if_due(messages.empty());
+    slow_caller_timer_ = Countdown{kMoment};
     return messages;
   }
 
@@ -80,9 +80,9 @@ class AmqpConsumer final : public IConsumer {
 
   void acknowledge_first(std::size_t count) override {
     if (count == 0 || count > unacknowledged_.size()) return;
-    place_.acknowledge(unacknowledged_[count - 1].mark);
+    read_position_.acknowledge(unacknowledged_[count - 1].mark);
     // Each acknowledgement makes the broker send another message.
-    count < unacknowledged_.size() ? cancel() : keep_within_room();
+    count < unacknowledged_.size() ? cancel() : cancel_if_prefetch_unsuitable();
     connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, unacknowledged_[count - 1].tag, 1));
     unacknowledged_.clear();
   }
@@ -92,28 +92,30 @@ class AmqpConsumer final : public IConsumer {
     amqp_frame_t heartbeat{};
     heartbeat.frame_type = AMQP_FRAME_HEARTBEAT;
     connection_.require(api_.amqp_send_frame(connection_.state(), &heartbeat));
-    if (!place_.is_position_uncertain()) read(Duration{0}, SIZE_MAX);
+    if (!read_position_.is_position_uncertain()) read(Duration{0}, SIZE_MAX);
   }
 
-  void set_room(std::size_t count) override { room_ = count; }
+  void set_room(std::size_t count) override { store_capacity_left_ = count; }
   [[nodiscard]] bool ready() const override {
-    return (prefetch_ > 0 || room_ == 0) && !partial_ && arrived_.empty() && !place_.is_position_uncertain() &&
-           !place_.needs_resubscribe();
+    return (prefetch_ > 0 || store_capacity_left_ == 0) && !partial_message_ && arrived_.empty() &&
+           !read_position_.is_position_uncertain() && !read_position_.needs_resubscribe();
   }
   [[nodiscard]] std::string trouble() const override {
-    return waiting_ == 0 ? "" : "the messages stay in queue '" + queue_ + "', whose delivery limit would drop them";
+    return messages_left_in_queue_ == 0
+               ? ""
+               : "the messages stay in queue '" + queue_ + "', whose delivery limit would drop them";
   }
   /// The lag is not known for a stream, whose length says nothing about the place of one reader.
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
-    return length_ ? std::optional<std::uint64_t>{*length_ + arrived_.size()} : std::nullopt;
+    return queue_length_ ? std::optional<std::uint64_t>{*queue_length_ + arrived_.size()} : std::nullopt;
   }
-  [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
-  [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
+  [[nodiscard]] std::vector<Loss> take_losses() override { return read_position_.take_losses(); }
+  [[nodiscard]] std::string checkpoint() const override { return read_position_.checkpoint(); }
 
  private:
   static constexpr int kHeartbeat = 30;
   static constexpr Duration kMoment = std::chrono::seconds{1};
-  static constexpr std::string_view kTag = "waybill";
+  static constexpr std::string_view kConsumerTag = "waybill";
 
   /// Holds what is needed to acknowledge a message: its delivery tag, and the stream position after it.
   struct AckHandle {
@@ -131,13 +133,14 @@ class AmqpConsumer final : public IConsumer {
   /// deliveries, only half the room is used, so that the count need not change with every batch.
   [[nodiscard]] std::uint16_t wanted_prefetch() const {
     const std::size_t most = 2 * settings_.in_flight;
-    return static_cast<std::uint16_t>(counts_deliveries_ ? std::clamp<std::size_t>(room_ / 2, 1, most) : most);
+    return static_cast<std::uint16_t>(counts_deliveries_ ? std::clamp<std::size_t>(store_capacity_left_ / 2, 1, most)
+                                                         : most);
   }
 
   /// Cancels the subscription if its prefetch no longer suits the room, so that receive() subscribes again. A running
   /// subscription's prefetch can't be changed, and a quorum queue drops a message that was delivered too often.
-  void keep_within_room() {
-    if (counts_deliveries_ && (prefetch_ > room_ || 2 * prefetch_ <= wanted_prefetch())) cancel();
+  void cancel_if_prefetch_unsuitable() {
+    if (counts_deliveries_ && (prefetch_ > store_capacity_left_ || 2 * prefetch_ <= wanted_prefetch())) cancel();
   }
 
   /// Only a queue that counts deliveries is cancelled, because a classic one may be deleted with its last consumer.
@@ -150,25 +153,25 @@ class AmqpConsumer final : public IConsumer {
       if (frame->channel == channel_) handle_incoming(*frame);
     }
     prefetch_ = 0;
-    connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kTag)));
+    connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kConsumerTag)));
   }
 
   // AMQP can't ask for a queue's type, so this first subscribes with a stream offset, which only a stream accepts. The
   // other order would not work: without an offset, a stream would begin at its end.
   void subscribe() {
-    if (channel_ == 0 || place_.is_stream()) {
+    if (channel_ == 0 || read_position_.is_stream()) {
       if (channel_ != 0) connection_.close_channel(channel_);
       open_channel();
-      amqp_table_entry_t offset{amqp_view("x-stream-offset"), amqp_stream_offset(place_.start())};
+      amqp_table_entry_t offset{amqp_view("x-stream-offset"), amqp_stream_offset(read_position_.start())};
       const std::string refusal = consume({1, &offset});
-      place_.subscribe(refusal.empty());
+      read_position_.subscribe(refusal.empty());
       position_wait_.reset();
       if (refusal.empty()) return;
       counts_deliveries_ = refusal.find("rabbit_classic_queue") == std::string::npos;
       open_channel();
     }
-    waiting_ = 0;
-    if (counts_deliveries_ && room_ == 0) return count_waiting();
+    messages_left_in_queue_ = 0;
+    if (counts_deliveries_ && store_capacity_left_ == 0) return count_waiting();
     if (const std::string refusal = consume({}); !refusal.empty()) throw TransportError(refusal);
   }
 
@@ -176,14 +179,14 @@ class AmqpConsumer final : public IConsumer {
     const amqp_queue_declare_ok_t* queue =
         api_.amqp_queue_declare(connection_.state(), channel_, amqp_view(queue_), /*passive=*/1, 0, 0, 0, {});
     connection_.require_answer(queue);
-    length_ = waiting_ = queue->message_count;
+    queue_length_ = messages_left_in_queue_ = queue->message_count;
   }
 
   /// Asks for the queue's length while messages are coming. The answer is not waited for: it arrives among them.
-  void watch_length(bool is_idle) {
-    if (is_idle) length_ = 0;
-    if (is_idle || !next_length_.over()) return;
-    next_length_ = Countdown{2 * kMoment};
+  void request_queue_length_if_due(bool is_idle) {
+    if (is_idle) queue_length_ = 0;
+    if (is_idle || !next_length_query_.over()) return;
+    next_length_query_ = Countdown{2 * kMoment};
     amqp_queue_declare_t request{};
     request.queue = amqp_view(queue_);
     request.passive = 1;
@@ -193,7 +196,7 @@ class AmqpConsumer final : public IConsumer {
   /// The channel gets another number, so that late frames of the previous one can be told from its own.
   void open_channel() {
     channel_ = channel_ == 1 ? 2 : 1;
-    partial_.reset();
+    partial_message_.reset();
     connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel_));
   }
 
@@ -201,8 +204,8 @@ class AmqpConsumer final : public IConsumer {
   std::string consume(amqp_table_t arguments) {
     const std::uint16_t prefetch = wanted_prefetch();
     connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, prefetch, 0));
-    const void* answer =
-        api_.amqp_basic_consume(connection_.state(), channel_, amqp_view(queue_), amqp_view(kTag), 0, 0, 0, arguments);
+    const void* answer = api_.amqp_basic_consume(connection_.state(), channel_, amqp_view(queue_),
+                                                 amqp_view(kConsumerTag), 0, 0, 0, arguments);
     const amqp_rpc_reply_t reply = api_.amqp_get_rpc_reply(connection_.state());
     if (answer != nullptr || reply.reply.id != AMQP_CHANNEL_CLOSE_METHOD) {
       connection_.require_answer(answer);
@@ -212,7 +215,7 @@ class AmqpConsumer final : public IConsumer {
     const auto& close = amqp_fields<amqp_channel_close_t>(reply.reply);
     std::string why = amqp_text(close.reply_text);
     if (close.reply_code == AMQP_NOT_FOUND && why.find("- no queue ") != std::string::npos)
-      place_.note_queue_gone("was deleted");
+      read_position_.note_queue_gone("was deleted");
     if (close.reply_code != AMQP_PRECONDITION_FAILED || why.find("invalid arg") == std::string::npos)
       throw TransportError(why);
     amqp_channel_close_ok_t closed{};
@@ -223,15 +226,15 @@ class AmqpConsumer final : public IConsumer {
   /// Finds out whether silence means that the queue is empty or that the broker is gone, by sending a harmless request
   /// and waiting for the answer. Heartbeats would take a minute to tell.
   void check_liveness_if_due() {
-    if (!place_.is_position_uncertain())
+    if (!read_position_.is_position_uncertain())
       position_wait_.reset();
     else if (!position_wait_)
       position_wait_ = Countdown{kMoment};  // A stream sends after it has answered, and its replica may lag.
     if (!position_wait_.value_or(next_liveness_check_).over()) return;
     connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, wanted_prefetch(), 0));
     next_liveness_check_ = Countdown{settings_.timeout};
-    if (read(Duration{0}, settings_.in_flight) || partial_) return;
-    place_.note_idle();
+    if (read(Duration{0}, settings_.in_flight) || partial_message_) return;
+    read_position_.note_idle();
     position_wait_.reset();
   }
 
@@ -240,7 +243,7 @@ class AmqpConsumer final : public IConsumer {
     bool got_frame = false;
     const Countdown time{wait};
     for (const Countdown turn{wait + kMoment}; arrived_.size() < most && arrived_bytes_ < kMostReceived;) {
-      if (place_.needs_resubscribe() || turn.over()) break;
+      if (read_position_.needs_resubscribe() || turn.over()) break;
       const auto frame = connection_.next_frame(arrived_.empty() ? time.left() : Duration{0});
       if (!frame) break;
       got_frame = true;
@@ -251,22 +254,23 @@ class AmqpConsumer final : public IConsumer {
 
   void handle_incoming(const amqp_frame_t& frame) {
     if (frame.frame_type == AMQP_FRAME_METHOD) return handle_incoming(frame.payload.method);
-    if (!partial_) return;
+    if (!partial_message_) return;
     if (frame.frame_type == AMQP_FRAME_BODY) {
-      partial_->message.body += amqp_text(frame.payload.body_fragment);
+      partial_message_->message.body += amqp_text(frame.payload.body_fragment);
     } else if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS) {
-      partial_->bytes = frame.payload.properties.body_size;
-      handle_incoming(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded), *partial_);
+      partial_message_->bytes = frame.payload.properties.body_size;
+      handle_incoming(*static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded),
+                      *partial_message_);
     }
-    if (partial_->message.body.size() < partial_->bytes) return;
-    Arrival whole = std::move(*partial_);
-    partial_.reset();
-    if (whole.offset && !place_.take(whole.message, *whole.offset)) {
-      if (!place_.needs_resubscribe())
+    if (partial_message_->message.body.size() < partial_message_->bytes) return;
+    Arrival whole = std::move(*partial_message_);
+    partial_message_.reset();
+    if (whole.offset && !read_position_.take(whole.message, *whole.offset)) {
+      if (!read_position_.needs_resubscribe())
         connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, whole.ack.tag, 0));
       return;
     }
-    whole.ack.mark = place_.mark();
+    whole.ack.mark = read_position_.mark();
     arrived_bytes_ += whole.message.body.size();
     arrived_.push_back(std::move(whole));
   }
@@ -274,16 +278,17 @@ class AmqpConsumer final : public IConsumer {
   void handle_incoming(const amqp_method_t& method) {
     if (method.id == AMQP_BASIC_CANCEL_METHOD) {
       // The next subscription to a stream finds out whether it is the same one.
-      if (!place_.is_stream()) place_.note_queue_gone("was deleted, or its node is down");
+      if (!read_position_.is_stream()) read_position_.note_queue_gone("was deleted, or its node is down");
       throw TransportError("queue '" + queue_ + "' is gone");
     }
     if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
       throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(method).reply_text));
-    if (method.id == AMQP_QUEUE_DECLARE_OK_METHOD) length_ = amqp_fields<amqp_queue_declare_ok_t>(method).message_count;
+    if (method.id == AMQP_QUEUE_DECLARE_OK_METHOD)
+      queue_length_ = amqp_fields<amqp_queue_declare_ok_t>(method).message_count;
     if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
     const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
-    partial_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
-                       {delivery.delivery_tag}};
+    partial_message_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
+                               {delivery.delivery_tag}};
   }
 
   void handle_incoming(const amqp_basic_properties_t& properties, Arrival& arrival) const {
@@ -297,7 +302,7 @@ class AmqpConsumer final : public IConsumer {
       std::string name = amqp_text(entry.key);
       std::optional<std::string> text = amqp_value_text(entry.value);
       if (!text || name == "x-delivery-count" || name == "x-acquired-count") continue;  // They differ at each delivery.
-      if (name == "x-stream-offset" && place_.is_stream()) arrival.offset = number_in(*text);
+      if (name == "x-stream-offset" && read_position_.is_stream()) arrival.offset = number_in(*text);
       message.headers.emplace_back(std::move(name), std::move(*text));
     }
   }
@@ -306,23 +311,23 @@ class AmqpConsumer final : public IConsumer {
   const Settings& settings_;
   std::string queue_{settings_.options.text("queue")};
   AmqpConnection connection_;
-  AmqpPlace place_;
+  AmqpPlace read_position_;
   amqp_channel_t channel_{0};
   std::size_t prefetch_{0};  ///< The prefetch is 0 while there is no subscription.
-  std::size_t room_{SIZE_MAX};
+  std::size_t store_capacity_left_{SIZE_MAX};
   bool counts_deliveries_{false};
-  std::uint32_t waiting_{0};             ///< The number of messages left in the queue for lack of room.
-  std::optional<std::uint32_t> length_;  ///< The messages in the queue that no consumer has been sent yet.
-  Countdown next_length_{Duration{0}};
+  std::uint32_t messages_left_in_queue_{0};    ///< The number of messages left in the queue for lack of room.
+  std::optional<std::uint32_t> queue_length_;  ///< The messages in the queue that no consumer has been sent yet.
+  Countdown next_length_query_{Duration{0}};
   // The message whose frames are still arriving.
-  std::optional<Arrival> partial_;
+  std::optional<Arrival> partial_message_;
   std::deque<Arrival> arrived_;
   std::size_t arrived_bytes_{0};
   // The messages that the last receive() returned, until they are acknowledged.
   std::vector<AckHandle> unacknowledged_;
   Countdown next_liveness_check_{Duration{0}};
   // If it runs out before the next receive(), the caller was slow, and retention may have overtaken this consumer.
-  Countdown caller_absence_{kMoment};
+  Countdown slow_caller_timer_{kMoment};
   // While the position in a stream is uncertain, how long to wait for a message that would settle it.
   std::optional<Countdown> position_wait_;
 };

@@ -41,10 +41,10 @@ class AmqpPlace {
   /// Returns true if the stream's message is to be handed on, and then sets its position.
   [[nodiscard]] bool take(Message& message, std::uint64_t offset);
   /// Returns the position just after the last message that was taken.
-  [[nodiscard]] const Mark& mark() const noexcept { return read_; }
+  [[nodiscard]] const Mark& mark() const noexcept { return read_mark_; }
   void acknowledge(Mark mark) { acknowledged_ = std::move(mark); }
   /// Notes that messages have had to wait for this consumer, so that retention may have deleted unread ones.
-  void fall_behind() noexcept { behind_ = true; }
+  void fall_behind() noexcept { has_fallen_behind_ = true; }
   /// Notes that the stream has nothing to send: the broker has answered a request, with no message before that answer.
   void note_idle();
 
@@ -67,16 +67,16 @@ class AmqpPlace {
   void restart_from_beginning(const std::string& how);
 
   std::string queue_;
-  std::string kind_;        ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
-  std::uint64_t epoch_{0};  ///< The epoch counts how often the queue was recreated.
-  std::uint64_t since_{0};  ///< With from=latest, it is the time of the first contact.
-  bool seen_empty_{false};  ///< Its first message will have the offset 0.
-  Mark read_;
+  std::string kind_;                    ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
+  std::uint64_t queue_recreations_{0};  ///< The epoch counts how often the queue was recreated.
+  std::uint64_t first_contact_time_{0};  ///< With from=latest, it is the time of the first contact.
+  bool was_stream_seen_empty_{false};    ///< Its first message will have the offset 0.
+  Mark read_mark_;
   Mark acknowledged_;
   Phase phase_{Phase::beginning};
   bool needs_resubscribe_{false};
   bool is_position_uncertain_{false};
-  bool behind_{false};
+  bool has_fallen_behind_{false};
   bool ends_early_{false};  ///< The last chunk has given messages from before the place.
   std::vector<Loss> losses_;
 };

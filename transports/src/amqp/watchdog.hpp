@@ -18,11 +18,11 @@ namespace waybill::brokers {
 /// Shuts a socket down when a call on it takes too long. Thread-compatible; its thread sleeps while there are no calls.
 class SocketWatchdog {
  public:
-  SocketWatchdog(int socket, Duration limit) : socket_(socket), limit_(limit) {}
+  SocketWatchdog(int socket, Duration limit) : socket_(socket), call_timeout_(limit) {}
   ~SocketWatchdog() {
     {
       const std::lock_guard lock(mutex_);
-      leaving_ = true;
+      is_stopping_ = true;
     }
     changed_.notify_one();
     thread_.join();
@@ -33,7 +33,7 @@ class SocketWatchdog {
   /// `call` must not throw.
   template <class Call>
   int watch(const Call& call) {
-    set(Countdown{limit_});
+    set(Countdown{call_timeout_});
     const int status = call();
     set(std::nullopt);
     return status;
@@ -42,30 +42,30 @@ class SocketWatchdog {
  private:
   void set(std::optional<Countdown> time) {
     const std::lock_guard lock(mutex_);
-    call_ = time;
-    if (!std::exchange(busy_, true)) changed_.notify_one();
+    call_deadline_ = time;
+    if (!std::exchange(is_timer_running_, true)) changed_.notify_one();
   }
 
   void guard() {
     std::unique_lock lock(mutex_);
-    while (!leaving_) {
-      if (call_ && call_->over()) {
+    while (!is_stopping_) {
+      if (call_deadline_ && call_deadline_->over()) {
         ::shutdown(socket_, SHUT_RDWR);
         return;
       }
-      changed_.wait_for(lock, call_ ? call_->left() : limit_);
-      busy_ = call_.has_value();
-      changed_.wait(lock, [&] { return busy_ || leaving_; });
+      changed_.wait_for(lock, call_deadline_ ? call_deadline_->left() : call_timeout_);
+      is_timer_running_ = call_deadline_.has_value();
+      changed_.wait(lock, [&] { return is_timer_running_ || is_stopping_; });
     }
   }
 
   int socket_;
-  Duration limit_;
+  Duration call_timeout_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::optional<Countdown> call_;
-  bool busy_{true};  ///< While it is set the thread wakes by itself, so calls need not notify it.
-  bool leaving_{false};
+  std::optional<Countdown> call_deadline_;
+  bool is_timer_running_{true};  ///< While it is set the thread wakes by itself, so calls need not notify it.
+  bool is_stopping_{false};
   std::thread thread_{detail::start_thread([this] { guard(); })};
 };
 

@@ -14,25 +14,25 @@ namespace waybill::brokers::aws {
 namespace {
 
 /// An AWS partition, which is a group of regions with a domain and an ARN prefix of its own.
-struct Partition {
+struct AwsPartition {
   std::string_view regions;  ///< The prefix of the names of its regions.
   std::string_view name;
   std::string_view domain;
 };
 
-constexpr std::array<Partition, 4> kPartitions{{{"cn-", "aws-cn", ".amazonaws.com.cn"},
-                                                {"eusc-", "aws-eusc", ".amazonaws.eu"},
-                                                {"us-gov-", "aws-us-gov", ".amazonaws.com"},
-                                                {"", "aws", ".amazonaws.com"}}};
+constexpr std::array<AwsPartition, 4> kPartitions{{{"cn-", "aws-cn", ".amazonaws.com.cn"},
+                                                   {"eusc-", "aws-eusc", ".amazonaws.eu"},
+                                                   {"us-gov-", "aws-us-gov", ".amazonaws.com"},
+                                                   {"", "aws", ".amazonaws.com"}}};
 
-const Partition& partition_of(std::string_view region) {
-  return *std::ranges::find_if(kPartitions, [&](const Partition& one) { return region.starts_with(one.regions); });
+const AwsPartition& partition_of(std::string_view region) {
+  return *std::ranges::find_if(kPartitions, [&](const AwsPartition& one) { return region.starts_with(one.regions); });
 }
 
 bool is_amazon_host(std::string_view host) {
   if (host.ends_with('.')) host.remove_suffix(1);
   return host.ends_with(".api.aws") ||
-         std::ranges::any_of(kPartitions, [&](const Partition& one) { return host.ends_with(one.domain); });
+         std::ranges::any_of(kPartitions, [&](const AwsPartition& one) { return host.ends_with(one.domain); });
 }
 
 bool is_word(std::string_view text) {
@@ -79,13 +79,13 @@ std::string regional_host(std::string_view service, std::string_view region) {
   return std::string{service}.append(".").append(region).append(partition_of(region).domain);
 }
 
-std::string Address::resource(std::string path) const {
+std::string Address::queue_url_or_topic_arn(std::string path) const {
   if (service == Service::sqs) return server + path;
   std::ranges::replace(path, '/', ':');
   return "arn:" + std::string{partition_of(region).name} + ":sns:" + region + ":" + path;
 }
 
-std::string fault_of_name(Service service, std::string_view path) {
+std::string invalid_name_reason(Service service, std::string_view path) {
   constexpr std::string_view kFifo = ".fifo";
   const std::size_t longest = service == Service::sqs ? 80 : 256;
   (void)detail::cut_word(path, '/');
@@ -102,7 +102,7 @@ Address address_of(Service service, const Settings& settings) {
   if (!has_account_and_name(settings.path))
     throw ConfigError("write " + scheme + "://" + regional_host(scheme, "REGION") + "/ACCOUNT/NAME");
   if (settings.path.find('{') == std::string::npos)
-    if (const std::string fault = fault_of_name(service, settings.path); !fault.empty()) throw ConfigError(fault);
+    if (const std::string fault = invalid_name_reason(service, settings.path); !fault.empty()) throw ConfigError(fault);
   if (!settings.tls.on && is_amazon_host(host)) throw ConfigError("tls=no is for emulators; leave it out for AWS");
 
   std::string region = settings.options.text("region");

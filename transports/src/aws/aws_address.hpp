@@ -19,13 +19,13 @@ struct Address {
   std::string region{};
 
   /// Returns the queue's URL or the topic's ARN for `ACCOUNT/NAME`.
-  [[nodiscard]] std::string resource(std::string path) const;
+  [[nodiscard]] std::string queue_url_or_topic_arn(std::string path) const;
 };
 
 /// Throws ConfigError.
 [[nodiscard]] Address address_of(Service service, const Settings& settings);
 /// Returns why no queue or topic can have the name in `ACCOUNT/NAME`, or an empty string.
-[[nodiscard]] std::string fault_of_name(Service service, std::string_view path);
+[[nodiscard]] std::string invalid_name_reason(Service service, std::string_view path);
 /// Returns the public host of a service, such as `sts`.
 [[nodiscard]] std::string regional_host(std::string_view service, std::string_view region);
 /// Returns an environment variable, or `otherwise` if it is unset or empty.

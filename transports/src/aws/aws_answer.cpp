@@ -13,7 +13,7 @@ namespace {
 
 /// Returns the content of the next such element, and removes all up to its end. The elements that are read here have
 /// no attributes and don't nest in themselves, so this needs no XML library.
-std::string_view cut_element(std::string_view& xml, const std::string& name) {
+std::string_view consume_xml_element(std::string_view& xml, const std::string& name) {
   const std::size_t begin = xml.find("<" + name + ">");
   const std::size_t end = xml.find("</" + name + ">", begin);
   const std::string_view content =
@@ -26,7 +26,7 @@ std::string element_text(std::string_view xml, const std::string& name) {
   constexpr std::array<std::pair<std::string_view, char>, 5> kEntities{
       {{"&lt;", '<'}, {"&gt;", '>'}, {"&amp;", '&'}, {"&quot;", '"'}, {"&apos;", '\''}}};
   std::string text;
-  for (std::string_view rest = detail::trim(cut_element(xml, name)); !rest.empty();) {
+  for (std::string_view rest = detail::trim(consume_xml_element(xml, name)); !rest.empty();) {
     const auto* entity = std::ranges::find_if(kEntities, [&](const auto& one) { return rest.starts_with(one.first); });
     text += entity == kEntities.end() ? rest.front() : entity->second;
     rest.remove_prefix(entity == kEntities.end() ? 1 : entity->first.size());
@@ -41,7 +41,7 @@ std::string member_text(const nlohmann::json& object, const std::string& name) {
   return found->is_string() ? found->get<std::string>() : "";
 }
 
-bool has_any(const std::string& text, std::initializer_list<std::string_view> parts) {
+bool contains_any_of(const std::string& text, std::initializer_list<std::string_view> parts) {
   return std::ranges::any_of(parts, [&](std::string_view part) { return text.find(part) != std::string::npos; });
 }
 
@@ -73,8 +73,9 @@ std::map<std::string, std::optional<Refusal>> results_of(std::string_view answer
       for (const nlohmann::json& member : json.at(list))
         take([&](const char* name) { return member_text(member, name); });
     } else if (std::string_view xml = answer; json.is_discarded()) {
-      for (std::string_view members = cut_element(xml, list); !members.empty();)
-        take([member = cut_element(members, "member")](const char* name) { return element_text(member, name); });
+      for (std::string_view members = consume_xml_element(xml, list); !members.empty();)
+        take(
+            [member = consume_xml_element(members, "member")](const char* name) { return element_text(member, name); });
     }
   }
   return results;
@@ -85,23 +86,23 @@ Meaning meaning_of(const Refusal& refusal) {
   const std::string code = detail::folded(refusal.code);
   const std::string message = detail::folded(refusal.message);
   // These come first because AWS calls them the sender's fault too, though nothing is wrong with the message.
-  if (has_any(code, {"throttl", "limitexceeded", "overlimit", "toomanyrequests", "http 429"}))
+  if (contains_any_of(code, {"throttl", "limitexceeded", "overlimit", "toomanyrequests", "http 429"}))
     return {Kind::no_topic, "throttled by AWS"};
-  if (has_any(code, {"kms"})) return {Kind::no_topic, "its KMS key can't be used"};
-  if (has_any(code, {"accessdenied", "authorization"})) return {Kind::no_topic, "not authorized"};
-  if (has_any(code, {"queuedoesnotexist", "nonexistentqueue", "notfound"}))
+  if (contains_any_of(code, {"kms"})) return {Kind::no_topic, "its KMS key can't be used"};
+  if (contains_any_of(code, {"accessdenied", "authorization"})) return {Kind::no_topic, "not authorized"};
+  if (contains_any_of(code, {"queuedoesnotexist", "nonexistentqueue", "notfound"}))
     return {Kind::no_topic, "no such queue or topic"};
-  if (has_any(code, {"requestexpired", "skewed"}) ||
-      (has_any(code, {"signature"}) && has_any(message, {"signature expired", "not yet current"})))
+  if (contains_any_of(code, {"requestexpired", "skewed"}) ||
+      (contains_any_of(code, {"signature"}) && contains_any_of(message, {"signature expired", "not yet current"})))
     return {Kind::no_broker, "the relay's clock differs from that of AWS"};
-  if (has_any(code, {"token", "signature", "unrecognizedclient", "invalidsecurity", "accesskey"}))
+  if (contains_any_of(code, {"token", "signature", "unrecognizedclient", "invalidsecurity", "accesskey"}))
     return {Kind::no_broker, "authentication failed"};
 
   const Kind bad = refusal.blames_entry ? Kind::rejected : Kind::suspect;
-  if (has_any(code, {"toolong", "toolarge", "http 413"}) ||
-      (has_any(code, {"parameter"}) && has_any(message, {"message too long", "must be shorter"})))
+  if (contains_any_of(code, {"toolong", "toolarge", "http 413"}) ||
+      (contains_any_of(code, {"parameter"}) && contains_any_of(message, {"message too long", "must be shorter"})))
     return {bad, "the message is too large"};
-  if (refusal.blames_entry || has_any(code, {"invalidmessagecontents"})) return {bad, "the message is invalid"};
+  if (refusal.blames_entry || contains_any_of(code, {"invalidmessagecontents"})) return {bad, "the message is invalid"};
   // An invalid parameter of a whole request may be the topic's ARN, and no event should die of that.
   return {Kind::no_topic, "not accepted"};
 }

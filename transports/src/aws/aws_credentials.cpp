@@ -27,7 +27,7 @@ std::string header_value(std::string_view text, const std::string& source) {
   return std::string{text};
 }
 
-Credentials checked(Credentials credentials, const std::string& source) {
+Credentials validated_credentials(Credentials credentials, const std::string& source) {
   for (std::string* part : {&credentials.key_id, &credentials.secret, &credentials.token})
     *part = header_value(*part, source);
   if (credentials.key_id.empty() || credentials.secret.empty())
@@ -37,18 +37,18 @@ Credentials checked(Credentials credentials, const std::string& source) {
 
 std::string token_in_file(const char* name) { return header_value(read_text_file(variable(name), name), name); }
 
-std::string shared_file(const Options& options) {
+std::string credentials_file_path(const Options& options) {
   const std::string& given = options.text("credentials_file");
   const std::string path = given.empty() ? variable("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials") : given;
   return path.starts_with("~/") ? variable("HOME") + path.substr(1) : path;
 }
 
-bool names_profile(const Options& options) {
+bool has_profile_option(const Options& options) {
   return !options.text("profile").empty() || !options.text("credentials_file").empty();
 }
 
-Credentials from_profile(const Options& options) {
-  const std::string path = shared_file(options);
+Credentials credentials_from_profile(const Options& options) {
+  const std::string path = credentials_file_path(options);
   const std::string profile =
       options.text("profile").empty() ? variable("AWS_PROFILE", "default") : options.text("profile");
   std::map<std::string, std::string> values;
@@ -67,11 +67,12 @@ Credentials from_profile(const Options& options) {
   for (const char* name : {"role_arn", "credential_process", "sso_session", "sso_start_url"})
     if (values.contains(name))
       throw ConfigError(source + " has " + name + ", but Waybill reads only access keys there");
-  return checked({values["aws_access_key_id"], values["aws_secret_access_key"], values["aws_session_token"]}, source);
+  return validated_credentials(
+      {values["aws_access_key_id"], values["aws_secret_access_key"], values["aws_session_token"]}, source);
 }
 
 /// A service that hands out temporary credentials.
-struct Issuer {
+struct CredentialService {
   std::string name;
   Countdown time;
   bool is_local{false};  ///< A proxy would reach its own metadata service, so none is used.
@@ -104,11 +105,11 @@ struct Issuer {
     if (const std::optional<Timestamp> end = parse_time(field_of(answer, "Expiration")))
       found.renew_after =
           std::clamp<Duration>((*end - SystemClock{}.now()) / 2, std::chrono::seconds{1}, std::chrono::minutes{15});
-    return checked(std::move(found), "the answer of " + name);
+    return validated_credentials(std::move(found), "the answer of " + name);
   }
 };
 
-Credentials from_web_identity(const std::string& region, Duration timeout) {
+Credentials credentials_from_web_identity(const std::string& region, Duration timeout) {
   if (variable("AWS_ROLE_ARN").empty()) throw ConfigError("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
   const std::string token = token_in_file("AWS_WEB_IDENTITY_TOKEN_FILE");
   std::string form = "Action=AssumeRoleWithWebIdentity&Version=2011-06-15";
@@ -117,11 +118,11 @@ Credentials from_web_identity(const std::string& region, Duration timeout) {
   add_field(form, "WebIdentityToken", token);
   const std::string url =
       variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL", "https://" + regional_host("sts", region)));
-  const Issuer sts{"STS", Countdown{timeout}};
+  const CredentialService sts{"STS", Countdown{timeout}};
   return sts.read(sts.ask("POST", {url, {kFormType}, form}, token), "SessionToken");
 }
 
-Credentials from_container(Duration timeout) {
+Credentials credentials_from_container(Duration timeout) {
   const std::string path = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
   const std::string url =
       path.starts_with('/') ? "http://169.254.170.2" + path : variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
@@ -131,16 +132,16 @@ Credentials from_container(Duration timeout) {
                                 : token_in_file("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
   transports::Request request{url, {}, {}};
   if (!token.empty()) request.headers.push_back("Authorization: " + token);
-  const Issuer agent{"the container's metadata service", Countdown{timeout}, true};
+  const CredentialService agent{"the container's metadata service", Countdown{timeout}, true};
   return agent.read(agent.ask("GET", std::move(request), token), "Token");
 }
 
 /// Speaks IMDSv2.
-Credentials from_instance(Duration timeout) {
+Credentials credentials_from_instance(Duration timeout) {
   if (detail::folded(variable("AWS_EC2_METADATA_DISABLED")) == "true")
     throw ConfigError("AWS_EC2_METADATA_DISABLED forbids metadata=instance");
   const std::string server{detail::trim(variable("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://169.254.169.254"), "/")};
-  const Issuer imds{"the instance's metadata service", Countdown{timeout}, true};
+  const CredentialService imds{"the instance's metadata service", Countdown{timeout}, true};
   const std::string token = header_value(
       imds.ask("PUT", {server + "/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds: 600"}, {}}, {}),
       imds.name);
@@ -159,22 +160,24 @@ void check_credential_options(const Settings& settings) {
     throw ConfigError("AWS has no login at which a password_command could run again; use credentials_file");
   if (settings.user.empty() != settings.password.empty())
     throw ConfigError("an access key in the URL needs both parts: its id as the user, and its secret in password_file");
-  if (std::ranges::count(std::array{!settings.user.empty(), names_profile(options), options.text("metadata") != "no"},
-                         true) > 1)
+  if (std::ranges::count(
+          std::array{!settings.user.empty(), has_profile_option(options), options.text("metadata") != "no"}, true) > 1)
     throw ConfigError("name only one source of credentials: a user, a profile or metadata");
-  if (names_profile(options)) (void)from_profile(options);
+  if (has_profile_option(options)) (void)credentials_from_profile(options);
 }
 
 Credentials fetch_credentials(const Settings& settings, const std::string& region, Duration timeout) try {
   const Options& options = settings.options;
-  if (!settings.user.empty()) return checked({settings.user, settings.password}, "the URL");
-  if (names_profile(options)) return from_profile(options);
-  if (options.text("metadata") == "container") return from_container(timeout);
-  if (options.text("metadata") == "instance") return from_instance(timeout);
+  if (!settings.user.empty()) return validated_credentials({settings.user, settings.password}, "the URL");
+  if (has_profile_option(options)) return credentials_from_profile(options);
+  if (options.text("metadata") == "container") return credentials_from_container(timeout);
+  if (options.text("metadata") == "instance") return credentials_from_instance(timeout);
   if (const std::string key_id = variable("AWS_ACCESS_KEY_ID"); !key_id.empty())
-    return checked({key_id, variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")}, "the environment");
-  if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return from_web_identity(region, timeout);
-  if (std::error_code ignored; std::filesystem::exists(shared_file(options), ignored)) return from_profile(options);
+    return validated_credentials({key_id, variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")},
+                                 "the environment");
+  if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return credentials_from_web_identity(region, timeout);
+  if (std::error_code ignored; std::filesystem::exists(credentials_file_path(options), ignored))
+    return credentials_from_profile(options);
   throw ConfigError(
       "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add credentials_file=FILE, metadata=container (ECS, EKS Pod "
       "Identity) or metadata=instance (EC2) to the URL");

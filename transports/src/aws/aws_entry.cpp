@@ -34,7 +34,7 @@ bool is_attribute_name(std::string_view name) {
 }
 
 /// An id that AWS would refuse is hashed. Cutting it could make two events one, and the second would be dropped.
-std::string fitted_id(const std::string& id) {
+std::string valid_or_hashed_id(const std::string& id) {
   if (!id.empty() && id.size() <= 128 && std::ranges::all_of(id, [](char c) { return c > ' ' && c <= '~'; })) return id;
   return transports::digest_of(id);
 }
@@ -48,13 +48,14 @@ std::size_t Entry::bytes() const {
 }
 
 EntryWriter::EntryWriter(const Options& options)
-    : always_groups_(options.given("group_id") && !options.text("group_id").empty()) {
+    : always_sets_group_id_(options.given("group_id") && !options.text("group_id").empty()) {
   std::string_view list = options.text("attributes");
   if (!options.given("attributes") && options.text("mode") != "binary") list = "id,content-type,traceparent";
   while (!list.empty())
-    if (!is_attribute_name(names_.emplace_back(detail::trim(detail::cut_word(list, ',')))))
-      throw ConfigError("attributes: '" + printable_line(names_.back()) + "' is reserved, or not a valid name in AWS");
-  if (names_.size() > kMostChosenAttributes)
+    if (!is_attribute_name(attribute_names_.emplace_back(detail::trim(detail::cut_word(list, ',')))))
+      throw ConfigError("attributes: '" + printable_line(attribute_names_.back()) +
+                        "' is reserved, or not a valid name in AWS");
+  if (attribute_names_.size() > kMostChosenAttributes)
     throw ConfigError("attributes takes at most 8 names: AWS allows 10, and Waybill needs 2 of them");
 }
 
@@ -68,7 +69,7 @@ Entry EntryWriter::write(std::size_t tag, const Message& message) const {
   }
   nlohmann::json others;
   for (const auto& header : message.headers) {
-    if (std::ranges::find(names_, header.first) == names_.end() || !is_message_text(header.second))
+    if (std::ranges::find(attribute_names_, header.first) == attribute_names_.end() || !is_message_text(header.second))
       others[header.first] = header.second;
     else if (std::ranges::none_of(entry.attributes, [&](const auto& one) { return one.first == header.first; }))
       entry.attributes.push_back(header);
@@ -77,8 +78,8 @@ Entry EntryWriter::write(std::size_t tag, const Message& message) const {
     entry.attributes.emplace_back(
         kOtherHeaders, others.dump(-1, ' ', /*ensure_ascii=*/true, nlohmann::json::error_handler_t::replace));
   const bool is_fifo = message.topic.ends_with(".fifo");
-  if (is_fifo || always_groups_) entry.group_id = fitted_id(message.key);
-  if (is_fifo) entry.deduplication_id = fitted_id(message.id);
+  if (is_fifo || always_sets_group_id_) entry.group_id = valid_or_hashed_id(message.key);
+  if (is_fifo) entry.deduplication_id = valid_or_hashed_id(message.id);
   return entry;
 }
 

@@ -30,8 +30,8 @@ class EntryWriter {
 
  private:
   /// These headers become attributes. The list is fixed, because a filter must find its attribute in every message.
-  std::vector<std::string> names_;
-  bool always_groups_;
+  std::vector<std::string> attribute_names_;
+  bool always_sets_group_id_;
 };
 
 }  // namespace waybill::brokers::aws

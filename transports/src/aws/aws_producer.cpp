@@ -47,7 +47,7 @@ class BatchProducer final : public IProducer {
   }
 
   void send(std::size_t tag, const Message& message) override {
-    if (std::string fault = fault_of_name(address_.service, message.topic); !fault.empty())
+    if (std::string fault = invalid_name_reason(address_.service, message.topic); !fault.empty())
       return receipts_.push_back({tag, Receipt::Kind::no_topic, std::move(fault)});
     Entry entry = writer_.write(tag, message);
     const std::size_t bytes = entry.bytes();
@@ -55,16 +55,17 @@ class BatchProducer final : public IProducer {
       return receipts_.push_back(
           {tag, Receipt::Kind::rejected,
            "the message is too large: " + std::to_string(bytes) + " bytes with its attributes, and AWS takes 1 MiB"});
-    const auto open = std::ranges::find_if(waiting_, [&](const Batch& one) {
+    const auto open = std::ranges::find_if(unsent_batches_, [&](const Batch& one) {
       return one.entries.size() < kMostEntries && one.bytes + bytes <= kMostBatchBytes && one.path == message.topic;
     });
-    Batch& batch = open != waiting_.end() ? *open : waiting_.emplace_back(Batch{message.topic});
+    Batch& batch = open != unsent_batches_.end() ? *open : unsent_batches_.emplace_back(Batch{message.topic});
     batch.bytes += bytes;
     batch.entries.push_back(std::move(entry));
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    while (failure_.empty() && !waiting_.empty() && in_flight_.size() < http_options_.concurrency) start_request();
+    while (failure_.empty() && !unsent_batches_.empty() && in_flight_.size() < http_options_.concurrency)
+      start_request();
     while (!http_.idle()) {
       const std::optional<transports::Ended> ended = http_.next(receipts_.empty() ? wait : Duration{0});
       if (!ended) break;
@@ -91,16 +92,16 @@ class BatchProducer final : public IProducer {
     try {
       credentials_ =
           fetch_credentials(settings_, address_.region, std::min(settings_.connect_timeout, settings_.timeout / 2));
-      renewal_ = Countdown{credentials_.renew_after};
+      next_credential_renewal_ = Countdown{credentials_.renew_after};
     } catch (const TransportError&) {
-      renewal_ = Countdown{kCredentialsRecheckInterval};
+      next_credential_renewal_ = Countdown{kCredentialsRecheckInterval};
     }
   }
 
   void start_request() {
-    if (renewal_.over()) renew_credentials();
-    Batch& batch = in_flight_.emplace(++requests_, std::move(waiting_.front())).first->second;
-    waiting_.pop_front();
+    if (next_credential_renewal_.over()) renew_credentials();
+    Batch& batch = in_flight_.emplace(++requests_, std::move(unsent_batches_.front())).first->second;
+    unsent_batches_.pop_front();
     batch.signed_with = credentials_;
     http_.start(requests_, batch_request(address_, batch.path, batch.entries, credentials_),
                 std::chrono::milliseconds{whole_milliseconds(settings_.connect_timeout + settings_.timeout)});
@@ -141,20 +142,20 @@ class BatchProducer final : public IProducer {
 
   /// A queue that throttles is not sent the rest. Those messages have not failed, so they use up no repeat.
   void give_up_waiting(const std::string& path) {
-    for (const Batch& batch : waiting_)
+    for (const Batch& batch : unsent_batches_)
       if (batch.path == path)
         for (const Entry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::again});
-    std::erase_if(waiting_, [&](const Batch& batch) { return batch.path == path; });
+    std::erase_if(unsent_batches_, [&](const Batch& batch) { return batch.path == path; });
   }
 
   const Settings& settings_;
   Address address_;
   EntryWriter writer_;
   Credentials credentials_;
-  Countdown renewal_{credentials_.renew_after};
+  Countdown next_credential_renewal_{credentials_.renew_after};
   HttpOptions http_options_;
   transports::HttpClient http_{http_options_};
-  std::deque<Batch> waiting_;
+  std::deque<Batch> unsent_batches_;
   std::map<std::size_t, Batch> in_flight_;  ///< The key is the request's number.
   std::size_t requests_{0};
   std::vector<Receipt> receipts_;

@@ -58,10 +58,10 @@ transports::Request batch_request(const Address& address, const std::string& pat
   transports::Request request{address.server, {}, {}};
   if (address.service == Service::sqs) {
     request.headers = {"Content-Type: application/x-amz-json-1.0", "X-Amz-Target: AmazonSQS.SendMessageBatch"};
-    request.body = send_message_batch(address.resource(path), entries);
+    request.body = send_message_batch(address.queue_url_or_topic_arn(path), entries);
   } else {
     request.headers = {kFormType};
-    request.body = publish_batch(address.resource(path), entries);
+    request.body = publish_batch(address.queue_url_or_topic_arn(path), entries);
   }
   if (!credentials.token.empty()) request.headers.push_back("X-Amz-Security-Token: " + credentials.token);
   request.aws_signer = {address.region + ":" + name_of(address.service), credentials.key_id, credentials.secret};

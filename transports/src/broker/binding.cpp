@@ -23,7 +23,7 @@ namespace {
 constexpr std::size_t kMostOwnHeaders = 64;
 constexpr std::size_t kLongestOwnName = 128;
 
-bool begins_like(std::string_view text, std::string_view front) {
+bool has_header_prefix(std::string_view text, std::string_view front) {
   return same_header_name(text.substr(0, front.size()), front);
 }
 
@@ -37,7 +37,7 @@ std::string attribute_named_by(const Binding& binding, std::string_view header) 
   if (binding.prefix.empty()) return std::string{std::all_of(header.begin(), header.end(), is_plain) ? header : ""};
   // AMQP's binding has two spellings, and Spring writes HTTP's or Kafka's on any broker.
   for (const std::string_view prefix : std::array<std::string_view, 4>{binding.prefix, "cloudEvents:", "ce-", "ce_"}) {
-    if (!begins_like(header, prefix)) continue;
+    if (!has_header_prefix(header, prefix)) continue;
     std::string name{header.substr(prefix.size())};
     for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
     return name;
@@ -47,7 +47,7 @@ std::string attribute_named_by(const Binding& binding, std::string_view header) 
 
 /// Recognizes headers with which a producer could steer the broker, or change how its event is read.
 bool is_reserved_header(std::string_view name) {
-  return begins_like(name, "nats-") || same_header_name(name, "content-type") || name == "CC" || name == "BCC";
+  return has_header_prefix(name, "nats-") || same_header_name(name, "content-type") || name == "CC" || name == "BCC";
 }
 
 std::string_view mode_of(const Broker& broker, const Settings& settings) {
@@ -99,12 +99,13 @@ MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
       id_(broker.id_option.empty() ? "{event_no}" : template_of(settings, broker.id_option)) {}
 
 EndpointFields MessageWriter::fields() const {
-  return {addresses_by("{topic}"), addresses_by("{event_type}"), addresses_by("{routing_key}")};
+  return {address_uses_placeholder("{topic}"), address_uses_placeholder("{event_type}"),
+          address_uses_placeholder("{routing_key}")};
 }
 
 bool MessageWriter::fields_determine_address() const {
-  return !addresses_by("{aggregate_type}") && !addresses_by("{aggregate_id}") && !addresses_by("{event_no}") &&
-         !addresses_by("{delivery}");
+  return !address_uses_placeholder("{aggregate_type}") && !address_uses_placeholder("{aggregate_id}") &&
+         !address_uses_placeholder("{event_no}") && !address_uses_placeholder("{delivery}");
 }
 
 Message MessageWriter::write(const Event& event, const transports::StoreIdentity& store) const {
@@ -219,7 +220,7 @@ std::optional<NewEvent> binary_event(const Binding& binding, const Message& mess
     if (std::string name = attribute_named_by(binding, header); !name.empty())
       attributes.emplace_back(std::move(name), binding.percent_encoded ? percent_decode(value).value_or(value) : value);
   }
-  if (begins_like(type, "application/cloudevents") || header_named(attributes, "specversion") == attributes.end())
+  if (has_header_prefix(type, "application/cloudevents") || header_named(attributes, "specversion") == attributes.end())
     return std::nullopt;
   if (!type.empty() && header_named(attributes, "datacontenttype") == attributes.end())
     attributes.emplace_back("datacontenttype", type);

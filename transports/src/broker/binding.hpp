@@ -30,7 +30,7 @@ class MessageWriter {
   enum class Mode { binary, structured, minimal, debezium, debezium_json };
 
   [[nodiscard]] static Mode mode_named(std::string_view name);
-  [[nodiscard]] bool addresses_by(std::string_view name) const {
+  [[nodiscard]] bool address_uses_placeholder(std::string_view name) const {
     return topic_.names(name) || routing_key_.names(name);
   }
   void put_cloudevent(const Event& event, std::string_view origin, Message& message) const;

@@ -98,7 +98,8 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// Returns whether one more message may be sent. Call it only while something is in flight, as it needs a client.
   [[nodiscard]] bool has_room() const {
-    return in_flight_.size() < slots() && bytes_ < kMostBytesInFlight && unanswered_.empty() && hold() == Hold::none;
+    return in_flight_.size() < slots() && bytes_in_flight_ < kMostBytesInFlight && unanswered_.empty() &&
+           hold() == Hold::none;
   }
 
   [[nodiscard]] Hold hold() const { return connector_.client()->hold(); }
@@ -112,12 +113,12 @@ class BrokerTransport final : public ITransport, private ISender {
 
   void fill_slots() {
     if (in_flight_.empty()) send_mode_ = SendMode::shared;
-    if (in_flight_.empty() && !unanswered_.empty() && Clock::now() > left_at_ + kLongestIdleConnection)
+    if (in_flight_.empty() && !unanswered_.empty() && Clock::now() > last_gave_up_waiting_at_ + kLongestIdleConnection)
       drop_connection();
     for (const Time now = Clock::now(); may_begin(now);) {
       BegunEvent* next = window_->begin_next();
       if (next == nullptr) {
-        if (in_flight_.empty() && !suspects_.empty()) suspects_.clear();
+        if (in_flight_.empty() && !suspect_event_numbers_.empty()) suspect_event_numbers_.clear();
         return;
       }
       if (is_suspect(*next) && !in_flight_.empty()) {
@@ -129,7 +130,7 @@ class BrokerTransport final : public ITransport, private ISender {
   }
 
   [[nodiscard]] bool is_suspect(const BegunEvent& delivery) const {
-    return !suspects_.empty() && suspects_.contains(delivery.event->event_no);
+    return !suspect_event_numbers_.empty() && suspect_event_numbers_.contains(delivery.event->event_no);
   }
 
   void send(BegunEvent& delivery) {
@@ -153,12 +154,12 @@ class BrokerTransport final : public ITransport, private ISender {
   const InFlightMessage* send_follower_of(const InFlightMessage& last) {
     if (send_mode_ != SendMode::shared || !has_room()) return nullptr;
     const auto client_agrees = [&] {
-      client_declines_ = !connector_.client()->keeps_order_behind(last.message);
-      return !client_declines_;
+      must_followers_wait_ = !connector_.client()->keeps_order_behind(last.message);
+      return !must_followers_wait_;
     };
     // The client can be asked before or after a follower is begun. Asking first is wasted work for Kafka's client if
     // there is no follower, and beginning first is wasted if the client declines. So go by its last answer.
-    const bool asks_first = client_declines_;
+    const bool asks_first = must_followers_wait_;
     if (asks_first && !client_agrees()) return nullptr;
     BegunEvent* next = window_->begin_follower(*last.delivery);
     if (next == nullptr) return nullptr;
@@ -176,16 +177,17 @@ class BrokerTransport final : public ITransport, private ISender {
 
   const InFlightMessage& hand_over(BegunEvent& delivery, Message message) {
     const Time now = Clock::now();
-    const auto load = loads_.try_emplace(Endpoint::of(fields_, *delivery.event)).first;
+    const auto load = load_by_endpoint_.try_emplace(Endpoint::of(fields_, *delivery.event)).first;
     ++load->second.message_count;
-    bytes_ += message.body.size();
-    auto& [tag, pending] = *in_flight_.emplace_hint(
-        in_flight_.end(), tags_++, InFlightMessage{&delivery, std::move(message), load, now, now + delivery.budget});
+    bytes_in_flight_ += message.body.size();
+    auto& [tag, pending] =
+        *in_flight_.emplace_hint(in_flight_.end(), next_tag_++,
+                                 InFlightMessage{&delivery, std::move(message), load, now, now + delivery.budget});
     if (in_flight_.size() == 1) {
       stale_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
       connector_.connect(delivery.budget);
       pending.sent_at = Clock::now();
-      note_new_oldest(pending.sent_at);
+      restart_receipt_timer(pending.sent_at);
     }
     collect_wait_ = kFirstCollect;
     pending.is_sent = unanswered_.empty();
@@ -206,8 +208,8 @@ class BrokerTransport final : public ITransport, private ISender {
     if (in_flight_.empty()) return;
     if (unanswered_.empty() && !in_flight_.begin()->second.is_sent) return put_back(take_in_flight());
     if (hold() == Hold::quota)
-      note_new_oldest(last_receipt_at_ = Clock::now());  // Silence counts from the pause's end.
-    if (Clock::now() >= give_up_at()) end_the_overdue();
+      restart_receipt_timer(last_receipt_at_ = Clock::now());  // Silence counts from the pause's end.
+    if (Clock::now() >= give_up_at()) end_overdue_deliveries();
   }
 
   /// Returns false if one of them says that the broker takes nothing, which ends the connection.
@@ -220,25 +222,25 @@ class BrokerTransport final : public ITransport, private ISender {
       if (auto late = unanswered_.extract(receipt.tag)) {
         if (receipt.kind == Receipt::Kind::confirmed) late_receipts_.note_confirmed(std::move(late.mapped().name), now);
         if (receipt.kind == Receipt::Kind::no_broker) down = receipt.reason;
-        note_new_oldest(now);
+        restart_receipt_timer(now);
       }
       const auto found = in_flight_.find(receipt.tag);
       if (found == in_flight_.end()) continue;
-      longest_gap_ = std::max(longest_gap_, now - std::max(last_receipt_at_, found->second.sent_at));
+      longest_receipt_wait_ = std::max(longest_receipt_wait_, now - std::max(last_receipt_at_, found->second.sent_at));
       if (receipt.kind == Receipt::Kind::no_broker) {
         down = receipt.reason;
         continue;
       }
       take(receipt, found->second, now);
-      bytes_ -= found->second.message.body.size();
-      if (--found->second.load->second.message_count == 0) loads_.erase(found->second.load);
+      bytes_in_flight_ -= found->second.message.body.size();
+      if (--found->second.load->second.message_count == 0) load_by_endpoint_.erase(found->second.load);
       in_flight_.erase(found);
     }
     receipts_.clear();
     last_receipt_at_ = now;
     stale_until_ = {};
     collect_wait_ = kFirstCollect;
-    if (!in_flight_.empty() && in_flight_.begin()->first != oldest) note_new_oldest(now);
+    if (!in_flight_.empty() && in_flight_.begin()->first != oldest) restart_receipt_timer(now);
     if (down) lose_connection(*down);
     return !down;
   }
@@ -246,7 +248,7 @@ class BrokerTransport final : public ITransport, private ISender {
   void take(const Receipt& receipt, const InFlightMessage& pending, Time now) {
     BegunEvent& delivery = *pending.delivery;
     if (send_mode_ == SendMode::isolated && receipt.kind != Receipt::Kind::again)
-      suspects_.erase(delivery.event->event_no);
+      suspect_event_numbers_.erase(delivery.event->event_no);
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
         has_reported_partition_ = false;
@@ -289,8 +291,9 @@ class BrokerTransport final : public ITransport, private ISender {
   }
 
   void put_back_suspect(BegunEvent& delivery) {
-    if (suspects_.size() >= kMostSuspects) suspects_.clear();  // Those that another relay has taken would stay.
-    suspects_.insert(delivery.event->event_no);
+    if (suspect_event_numbers_.size() >= kMostSuspects)
+      suspect_event_numbers_.clear();  // Those that another relay has taken would stay.
+    suspect_event_numbers_.insert(delivery.event->event_no);
     window_->put_back(delivery);
   }
 
@@ -305,29 +308,30 @@ class BrokerTransport final : public ITransport, private ISender {
 
   // Time limits
 
-  void note_new_oldest(Time now) {
-    oldest_since_ = now;
-    longest_gap_ = {};
+  void restart_receipt_timer(Time now) {
+    oldest_message_since_ = now;
+    longest_receipt_wait_ = {};
   }
 
   /// A message's time counts from when none before it is in flight, since on a slow link it waits behind those.
-  [[nodiscard]] Time overdue_at() const { return oldest_since_ + timeout_; }
+  [[nodiscard]] Time overdue_at() const { return oldest_message_since_ + timeout_; }
 
   /// Returns when to stop waiting for the oldest message. A producer can't withdraw one message, so giving up ends all
   /// that are in flight, and those may then arrive twice. So the wait goes on while receipts keep coming at their usual
   /// pace, up to the oldest message's deadline.
   [[nodiscard]] Time give_up_at() const {
-    const auto moment = std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kLastReceipts, 2 * longest_gap_));
+    const auto moment =
+        std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kLastReceipts, 2 * longest_receipt_wait_));
     const Time quiet = std::max(last_receipt_at_, in_flight_.rbegin()->second.sent_at) + moment;
     return std::min(in_flight_.begin()->second.deadline, std::max(overdue_at(), quiet));
   }
 
-  void end_the_overdue() {
+  void end_overdue_deliveries() {
     const Time now = Clock::now();
     const InFlightMessage& oldest = in_flight_.begin()->second;
     const bool is_silent = now >= overdue_at();
     const bool lacked_time =
-        !is_silent && last_receipt_at_ >= oldest.sent_at && now - oldest_since_ < oldest.delivery->budget / 2;
+        !is_silent && last_receipt_at_ >= oldest.sent_at && now - oldest_message_since_ < oldest.delivery->budget / 2;
     const std::string trouble = connector_.client()->trouble();
     const std::string reason = connector_.with_broker_address(
         (is_silent ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
@@ -339,7 +343,7 @@ class BrokerTransport final : public ITransport, private ISender {
         recent.push_back(pending.delivery);
       else
         overdue.emplace_back(pending.delivery, lacked_time ? Outcome::not_attempted("its time was up on a slow link")
-                                                           : outcome_of_silence(pending, reason));
+                                                           : outcome_without_receipt(pending, reason));
     if (lacked_time || hold() != Hold::none)
       leave_unanswered(now);
     else
@@ -357,13 +361,13 @@ class BrokerTransport final : public ITransport, private ISender {
     for (auto& [tag, pending] : messages)
       pending.name = LateReceipts::name_of(*pending.delivery->event, pending.message);
     unanswered_.merge(messages);  // The messages keep their addresses.
-    left_at_ = now;
+    last_gave_up_waiting_at_ = now;
   }
 
   /// A timeout pauses only its endpoint, and the relay learns from the other endpoints whether all are down. If the
   /// endpoint has confirmed other messages meanwhile, only a part of it is failing, such as a partition, and only this
   /// event waits.
-  [[nodiscard]] Outcome outcome_of_silence(const InFlightMessage& pending, const std::string& reason) const {
+  [[nodiscard]] Outcome outcome_without_receipt(const InFlightMessage& pending, const std::string& reason) const {
     if (pending.load->second.confirmed_at >= pending.sent_at) return {Outcome::Kind::not_attempted, reason, timeout_};
     Outcome silent = Outcome::unavailable(reason);
     silent.endpoint = fields_;
@@ -400,8 +404,8 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// Removes and returns all messages in flight. Their iterators into the endpoints' states are no longer valid.
   InFlightMessages take_in_flight() {
-    loads_.clear();
-    bytes_ = 0;
+    load_by_endpoint_.clear();
+    bytes_in_flight_ = 0;
     return std::exchange(in_flight_, {});
   }
 
@@ -421,24 +425,25 @@ class BrokerTransport final : public ITransport, private ISender {
   transports::StoreIdentity identity_;
 
   IWindow* window_{nullptr};
-  EndpointLoads loads_;
-  std::size_t tags_{0};
-  std::size_t bytes_{0};
+  EndpointLoads load_by_endpoint_;
+  std::size_t next_tag_{0};
+  std::size_t bytes_in_flight_{0};
   std::vector<Receipt> receipts_;
   Duration collect_wait_{kFirstCollect};
-  bool client_declines_{false};  ///< The client's last answer was that a follower must wait.
+  bool must_followers_wait_{false};  ///< The client's last answer was that a follower must wait.
 
-  std::unordered_set<std::string> suspects_;  ///< Their event numbers.
+  std::unordered_set<std::string> suspect_event_numbers_;
   SendMode send_mode_{SendMode::shared};
   ResendPolicy resends_;
   LateReceipts late_receipts_;
   bool has_reported_partition_{false};
 
   Time last_receipt_at_{};
-  Time left_at_{};  ///< An event last gave up waiting for `unanswered_` then.
-  Time oldest_since_{};
-  Clock::duration longest_gap_{};  ///< The longest that a receipt was waited for, since `oldest_since_`.
-  Time stale_until_{};             ///< A connection that the broker closed while it was idle fails before this time.
+  Time last_gave_up_waiting_at_{};  ///< An event last gave up waiting for `unanswered_` then.
+  Time oldest_message_since_{};
+  Clock::duration
+      longest_receipt_wait_{};  ///< The longest that a receipt was waited for, since `oldest_message_since_`.
+  Time stale_until_{};          ///< A connection that the broker closed while it was idle fails before this time.
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// Consumers write and read their checkpoints with these helpers.
+// Helpers for writing and parsing a checkpoint, which is the text in which a broker's consumer saves its position.
 
 #include <initializer_list>
 

@@ -1,5 +1,6 @@
 #pragma once
-// The clients of all brokers share these helpers.
+// Small helpers that the clients of all message brokers share, such as a countdown timer and a loop that tries each
+// host.
 
 #include <algorithm>
 #include <chrono>

@@ -40,9 +40,9 @@ class Connector {
   /// Returns the client, after connecting if necessary. Throws TransportError.
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
-    if (!attempt_ || (ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.over())) begin();
+    if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.over())) begin();
     // The connector waits a little longer than the client, whose own error says more.
-    if (!ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
+    if (!attempt_ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
       throw TransportError("no connection within " + format_duration(std::min(most, settings_.connect_timeout)) +
                            ": the host or its name server does not answer");
     thread_.join();
@@ -73,22 +73,22 @@ class Connector {
     std::future<void> ended{end.get_future()};
   };
 
-  [[nodiscard]] bool ends_within(Duration wait) const {
+  [[nodiscard]] bool attempt_ends_within(Duration wait) const {
     return attempt_->ended.wait_for(wait) == std::future_status::ready;
   }
 
   [[nodiscard]] Duration longest_attempt() const { return 5 * settings_.connect_timeout; }
 
   void drop() {
-    if (thread_.joinable() && ends_within(Duration{0})) thread_.join();
-    if (kRole == Role::consumer && client() != nullptr) close_in_time();
+    if (thread_.joinable() && attempt_ends_within(Duration{0})) thread_.join();
+    if (kRole == Role::consumer && client() != nullptr) close_with_timeout();
     if (thread_.joinable()) thread_.detach();
     attempt_.reset();
   }
 
   /// A consumer that closes talks to its broker, and librdkafka can wait for ever in that. One that is late is left
   /// behind. That would not do for a producer, which must be gone before the messages that it refers to.
-  void close_in_time() {
+  void close_with_timeout() {
     try {
       attempt_->end = {};
       attempt_->ended = attempt_->end.get_future();
@@ -96,7 +96,7 @@ class Connector {
         attempt->client.reset();
         attempt->end.set_value();
       });
-      ends_within(settings_.timeout + longest_attempt()) ? closer.join() : closer.detach();
+      attempt_ends_within(settings_.timeout + longest_attempt()) ? closer.join() : closer.detach();
     } catch (const std::exception&) {
       attempt_->client.reset();  // The system has no thread to spare.
     }

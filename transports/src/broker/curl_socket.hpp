@@ -45,17 +45,17 @@ class CurlSocket {
   CurlSocket& operator=(const CurlSocket&) = delete;
 
   /// What is appended here is sent by write().
-  [[nodiscard]] std::string& output() { return posted_; }
+  [[nodiscard]] std::string& output() { return queued_output_; }
 
   /// Writes as much as the socket takes, and returns what to poll for.
   pollfd write() {
-    while (!unsent_.empty() || !posted_.empty()) {
-      if (unsent_.empty()) unsent_ = sending_ = std::exchange(posted_, {});
+    while (!unsent_bytes_.empty() || !queued_output_.empty()) {
+      if (unsent_bytes_.empty()) unsent_bytes_ = write_buffer_ = std::exchange(queued_output_, {});
       std::size_t sent = 0;
-      const CURLcode code = curl_easy_send(curl_.get(), unsent_.data(), unsent_.size(), &sent);
+      const CURLcode code = curl_easy_send(curl_.get(), unsent_bytes_.data(), unsent_bytes_.size(), &sent);
       if (code == CURLE_AGAIN) return {socket_, POLLIN | POLLOUT, 0};
       require(code);
-      unsent_.remove_prefix(sent);
+      unsent_bytes_.remove_prefix(sent);
     }
     return {socket_, POLLIN, 0};
   }
@@ -64,11 +64,11 @@ class CurlSocket {
   /// The result is empty if nothing has come, and valid until the next call.
   [[nodiscard]] std::string_view read() {
     std::size_t size = 0;
-    const CURLcode code = curl_easy_recv(curl_.get(), piece_.data(), piece_.size(), &size);
+    const CURLcode code = curl_easy_recv(curl_.get(), read_buffer_.data(), read_buffer_.size(), &size);
     if (code == CURLE_AGAIN) return {};
     require(code);
     if (size == 0) fail("the server closed the connection");
-    return {piece_.data(), size};
+    return {read_buffer_.data(), size};
   }
 
  private:
@@ -88,10 +88,10 @@ class CurlSocket {
   std::array<char, CURL_ERROR_SIZE> error_{};
   std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
   curl_socket_t socket_{CURL_SOCKET_BAD};
-  std::string posted_;
-  std::string sending_;  ///< The buffer is separate because TLS repeats an unfinished write from the same address.
-  std::string_view unsent_;
-  std::array<char, 65536> piece_{};
+  std::string queued_output_;
+  std::string write_buffer_;  ///< The buffer is separate because TLS repeats an unfinished write from the same address.
+  std::string_view unsent_bytes_;
+  std::array<char, 65536> read_buffer_{};
 };
 
 }  // namespace waybill::brokers

@@ -29,10 +29,10 @@ class LateReceipts {
   [[nodiscard]] bool take(const Event& event, const Message& message) {
     if (confirmed_at_.empty()) return false;
     const Time now = std::chrono::steady_clock::now();
-    const auto is_stale = [now](Time time) { return now - time > kValid; };
-    if (is_stale(tidied_at_)) {
+    const auto is_stale = [now](Time time) { return now - time > kReceiptLifetime; };
+    if (is_stale(last_pruned_at_)) {
       std::erase_if(confirmed_at_, [&](const auto& one) { return is_stale(one.second); });
-      tidied_at_ = now;
+      last_pruned_at_ = now;
     }
     const auto found = confirmed_at_.extract(name_of(event, message));
     return found && !is_stale(found.mapped());
@@ -40,10 +40,10 @@ class LateReceipts {
 
  private:
   /// An event that comes later was probably delivered by another worker, and an operator wants it sent again.
-  static constexpr std::chrono::minutes kValid{1};
+  static constexpr std::chrono::minutes kReceiptLifetime{1};
 
   std::map<std::string, Time> confirmed_at_;
-  Time tidied_at_{};
+  Time last_pruned_at_{};
 };
 
 }  // namespace waybill::brokers

@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view kPlacePrefix = "waybill";
 
 template <class Number>
-bool cut_decimal(std::string_view& text, Number& number) {
+bool consume_decimal(std::string_view& text, Number& number) {
   const auto parsed = detail::parse_number<Number>(cut_word(text));
   number = parsed.value_or(number);
   return parsed.has_value();
@@ -25,11 +25,12 @@ std::string LogPlace::text() const {
 
 std::optional<LogPlace> LogPlace::parse(std::string_view text) {
   LogPlace place;
-  if (cut_word(text, ' ') != kPlacePrefix || !cut_decimal(text, place.next) || place.next < kOldest)
+  if (cut_word(text, ' ') != kPlacePrefix || !consume_decimal(text, place.next) || place.next < kOldest)
     return std::nullopt;
   if (text.empty()) return place;
   Landmark landmark;
-  if (!cut_decimal(text, landmark.offset) || landmark.offset < 0 || landmark.offset >= place.next) return std::nullopt;
+  if (!consume_decimal(text, landmark.offset) || landmark.offset < 0 || landmark.offset >= place.next)
+    return std::nullopt;
   landmark.position = text;
   place.landmark = std::move(landmark);
   return place;
@@ -53,7 +54,7 @@ LogPlaces places_of(std::string_view checkpoint, std::string_view owner) {
     std::int32_t number = 0;
     if (const std::string_view name = cut_word(line, ' '); !name.empty())
       numbered = &places[std::string{name}];
-    else if (numbered != nullptr && cut_decimal(line, number))
+    else if (numbered != nullptr && consume_decimal(line, number))
       if (auto place = LogPlace::parse(line)) numbered->emplace(number, std::move(*place));
   }
   return places;

@@ -60,7 +60,7 @@ std::string payload_of_body(std::string_view type, std::string_view body) {
 }
 
 /// Kafka Connect's JsonConverter quotes a text, and with schemas.enable wraps it as {"schema":…,"payload":…}.
-std::string without_converter(const std::string& bytes, bool is_body) {
+std::string unwrap_json_converter(const std::string& bytes, bool is_body) {
   if (json_fault(bytes)) return bytes;
   std::string_view json = detail::trim(bytes);
   const JsonFields fields = json_fields(json, 3);
@@ -72,9 +72,9 @@ std::string without_converter(const std::string& bytes, bool is_body) {
 }
 
 Message as_debezium_routed_it(Message message) {
-  message.key = without_converter(message.key, false);
-  message.body = without_converter(message.body, true);
-  for (auto& header : message.headers) header.second = without_converter(header.second, false);
+  message.key = unwrap_json_converter(message.key, false);
+  message.body = unwrap_json_converter(message.body, true);
+  for (auto& header : message.headers) header.second = unwrap_json_converter(header.second, false);
   return message;
 }
 
@@ -91,7 +91,7 @@ Message with_id_as_header(Message message) {
 
 /// Cuts the origin off an id of `mode=minimal`, and names it as the event's sender. As a source it keeps equal readings
 /// of two senders apart, which would otherwise count as one event that came by two paths.
-void take_origin(std::string& id, NewEvent& event) {
+void move_origin_from_id_to_event(std::string& id, NewEvent& event) {
   const std::size_t mark = id.rfind(kBeforeOrigin);
   if (mark == std::string::npos || mark == 0) return;
   const std::string origin = id.substr(mark + 1);
@@ -206,7 +206,7 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
     if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopics) &&
         value.size() > kDebeziumTopics.size())
       value.erase(0, kDebeziumTopics.size());
-    if (rules.minimal && is_number) take_origin(value, event);
+    if (rules.minimal && is_number) move_origin_from_id_to_event(value, event);
     event.*mapped.column = truncate_with_hash(std::move(value));
   }
   event.event_headers = headers_for(event, plain, rules.broker.binding, rules.minimal);

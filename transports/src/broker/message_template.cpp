@@ -53,7 +53,7 @@ std::string scalar_at(std::string_view json, std::string_view path) {
 }
 
 /// MQTT parts the levels of a topic by slashes and allows dots in them; the other brokers use dots.
-std::string_view level_of(std::string_view topic, std::size_t index) {
+std::string_view topic_level_at(std::string_view topic, std::size_t index) {
   const char separator = topic.find('/') == std::string_view::npos ? '.' : '/';
   for (; index > 0 && !topic.empty(); --index) cut_word(topic, separator);
   return cut_word(topic, separator);
@@ -64,8 +64,9 @@ std::string value_named(std::string_view name, const Message& message, std::stri
   if (field == "body") return scalar_at(json, name);
   for (const auto& [known, member] : kMessageFields)
     if (known == field)
-      return name.empty() ? message.*member
-                          : std::string{level_of(message.*member, detail::parse_number<std::size_t>(name).value_or(0))};
+      return name.empty()
+                 ? message.*member
+                 : std::string{topic_level_at(message.*member, detail::parse_number<std::size_t>(name).value_or(0))};
   const auto last = std::find_if(message.headers.rbegin(), message.headers.rend(),
                                  [&](const auto& header) { return same_header_name(header.first, name); });
   return last == message.headers.rend() ? std::string{} : last->second;

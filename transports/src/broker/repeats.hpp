@@ -25,8 +25,8 @@ class ResendPolicy {
       *this = {};
       return false;
     }
-    AtEndpoint& at = endpoints_[endpoint];
-    Repeated& event = events_[event_no];
+    EndpointState& at = endpoints_[endpoint];
+    EventResends& event = events_[event_no];
     if (at.is_down || event.count == kMostRepeats || (event.count > 0 && event.confirmations == at.confirmations)) {
       at.is_down = true;
       events_.erase(event_no);
@@ -48,17 +48,17 @@ class ResendPolicy {
   static constexpr int kMostRepeats = 3;
   static constexpr std::size_t kMostRemembered = 20'000;
 
-  struct AtEndpoint {
+  struct EndpointState {
     std::uint64_t confirmations{0};
     bool is_down{false};
   };
-  struct Repeated {
+  struct EventResends {
     int count{0};
     std::uint64_t confirmations{0};  ///< The endpoint's count of confirmations when this event last failed.
   };
 
-  std::map<Endpoint, AtEndpoint> endpoints_;
-  std::map<std::string, Repeated> events_;
+  std::map<Endpoint, EndpointState> endpoints_;
+  std::map<std::string, EventResends> events_;
 };
 
 }  // namespace waybill::brokers

@@ -83,7 +83,7 @@ std::vector<Host> read_host_list(const Url& url, std::uint16_t port) {
 }
 
 /// A broker's check asks only whether there is a password, so a command need not run for it.
-Settings as_if_logged_in(Settings settings) {
+Settings with_placeholder_password(Settings settings) {
   if (settings.options.given("password_command")) settings.password = "from the command";
   return settings;
 }
@@ -132,7 +132,8 @@ Settings settings_of(const Broker& broker, Role role, const Url& url) {
   settings.connect_timeout = given.duration("connect_timeout");
   settings.timeout = given.duration("timeout");
   settings.in_flight = static_cast<std::size_t>(given.integer("in_flight"));
-  if (const auto check = sends ? broker.producer.check : broker.consumer.check) check(as_if_logged_in(settings));
+  if (const auto check = sends ? broker.producer.check : broker.consumer.check)
+    check(with_placeholder_password(settings));
   return settings;
 }
 

@@ -21,7 +21,7 @@ using transports::is_web;
 bool has_star(std::string_view text) { return text.find('*') != std::string_view::npos; }
 
 /// Reduces the URL to scheme, host, port and path, each in one canonical spelling.
-Url place_of(Url url) {
+Url canonical_location(Url url) {
   url.user.clear();
   url.password.reset();
   url.query.clear();
@@ -34,14 +34,14 @@ Url place_of(Url url) {
 }
 
 /// Resolvers read 2130706433, 127.1 and 0x7f.1 as addresses, and not all alike.
-bool is_odd_address(const std::string& host) {
+bool is_nonstandard_ip_notation(const std::string& host) {
   const std::string label = host.substr(host.rfind('.') + 1);
   const bool is_number = label.starts_with("0x") || label.find_first_not_of("0123456789") == std::string::npos;
   return is_number && !transports::parse_ip_address(host);
 }
 
 /// Returns what is wrong with the pattern, or an empty string.
-std::string_view fault_of_glob(const Url& given, const Url& pattern) {
+std::string_view invalid_glob_reason(const Url& given, const Url& pattern) {
   if (!given.user.empty() || given.password || !given.query.empty()) return "it takes no user, password or options";
   if (pattern.path.find_first_of("?{}") != std::string::npos) return "write * for what varies in its path";
   if (!is_web(pattern)) {
@@ -49,7 +49,8 @@ std::string_view fault_of_glob(const Url& given, const Url& pattern) {
     return varies ? "only http and https take a * in place of a host or program" : "";
   }
   if (pattern.host.empty()) return "it names no host";
-  if (!has_star(pattern.host)) return is_odd_address(pattern.host) ? "write an address as four decimal numbers" : "";
+  if (!has_star(pattern.host))
+    return is_nonstandard_ip_notation(pattern.host) ? "write an address as four decimal numbers" : "";
   const bool is_range = pattern.host.find_first_not_of("0123456789.*") == std::string::npos &&
                         pattern.host.find_first_not_of(".*") != std::string::npos;
   return is_range ? "a * stands for names; name each address, with :* for any port" : "";
@@ -64,12 +65,12 @@ Url pattern_of(const std::string& glob) {
   }
   try {
     const Url given = Url::parse(text);
-    Url pattern = place_of(given);
+    Url pattern = canonical_location(given);
     // HOST:PORT parses as a scheme and a path.
     const bool lacks_scheme =
         !given.has_authority && !given.path.empty() &&
         given.path.find_first_not_of("0123456789*") >= std::min(given.path.find('/', 1), given.path.size());
-    if (!lacks_scheme) fault = fault_of_glob(given, pattern);
+    if (!lacks_scheme) fault = invalid_glob_reason(given, pattern);
     if (fault.empty()) return pattern;
   } catch (const ConfigError&) {  // Its advice is about URLs, so it is replaced below.
   }
@@ -113,7 +114,7 @@ bool glob_covers(const Url& pattern, const Url& place) {
 /// Returns whether a glob with this host may lead to this address. Whoever controls a DNS name chooses its address, so
 /// a wildcard reaches only public addresses, and an exact name also private networks. Loopback needs `localhost` or the
 /// address itself, and a special address, such as a metadata service, needs the address itself.
-bool host_reaches(const std::string& host, const transports::IpAddress& address) {
+bool glob_host_permits_address(const std::string& host, const transports::IpAddress& address) {
   using transports::AddressKind;
   if (address.kind == AddressKind::global || host == address.text) return true;
   if (has_star(host)) return false;
@@ -139,9 +140,10 @@ AllowedDestinations::AllowedDestinations(std::vector<std::string> globs) : globs
 }
 
 std::string AllowedDestinations::refusal(const Url& url) const {
-  const Url place = place_of(url);
+  const Url place = canonical_location(url);
   const std::string refused = "'" + url.redacted() + "' is not an allowed destination";
-  if (is_web(place) && is_odd_address(place.host)) return refused + "; write an address as four decimal numbers";
+  if (is_web(place) && is_nonstandard_ip_notation(place.host))
+    return refused + "; write an address as four decimal numbers";
   if (is_web(place) && transports::path_climbs(place.path)) return refused + "; its path has .. in it";
   if (std::none_of(patterns_.begin(), patterns_.end(), [&](const Url& one) { return glob_covers(one, place); }))
     return refused + glob_advice(place);
@@ -149,7 +151,7 @@ std::string AllowedDestinations::refusal(const Url& url) const {
   const auto reaches = [&](const Url& one) {
     if (!glob_covers(one, place)) return false;
     const auto address = transports::parse_ip_address(place.host == "localhost" ? "127.0.0.1" : place.host);
-    return !address || host_reaches(one.host, *address);
+    return !address || glob_host_permits_address(one.host, *address);
   };
   if (std::any_of(patterns_.begin(), patterns_.end(), reaches)) return {};
   return refused + ": a * reaches public addresses only" + glob_advice(place);
@@ -159,11 +161,11 @@ std::string AllowedDestinations::refusal(const Url& url, std::string_view addres
   if (std::string why = refusal(url); !why.empty()) return why;
   const auto real = transports::parse_ip_address(address);
   if (!real) return url.host + " leads to something that is not an IP address";
-  const Url place = place_of(url);
+  const Url place = canonical_location(url);
   Url direct = place;
   direct.host = real->text;
   const auto reaches = [&](const Url& one) {
-    return glob_covers(one, one.host == direct.host ? direct : place) && host_reaches(one.host, *real);
+    return glob_covers(one, one.host == direct.host ? direct : place) && glob_host_permits_address(one.host, *real);
   };
   if (std::any_of(patterns_.begin(), patterns_.end(), reaches)) return {};
   return url.host + " leads to " + real->text + ", which is not public and not allowed" + glob_advice(direct);

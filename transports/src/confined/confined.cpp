@@ -35,7 +35,7 @@ void require_harmless_options(const Url& url) {
 }
 
 /// Throws the ConfigError that the transport's factory would throw for this URL, without opening anything.
-void require_sound_address(const Url& url, const TransportRegistry::Entry& entry) {
+void require_valid_transport_url(const Url& url, const TransportRegistry::Entry& entry) {
   if (entry.check_url) entry.check_url(url);
   if (transports::is_web(url)) {
     if (Options(url, entry.options).integer("concurrency") > kMostConfinedRequests)
@@ -58,7 +58,7 @@ void check_confined(const TransportRegistry& registry, std::string_view url, con
 #ifdef WAYBILL_WITH_SHAPING
   transports::check_and_remove_shaping(parsed);
 #endif
-  require_sound_address(parsed, registry.entries().find(parsed.scheme)->second);
+  require_valid_transport_url(parsed, registry.entries().find(parsed.scheme)->second);
   if (allowed == nullptr) return;
   if (const std::string why = allowed->refusal(parsed); !why.empty()) throw ConfigError(why);
 }

@@ -66,30 +66,30 @@ void OpenCalls::abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> e
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
   found->second.is_abandoned = true;
-  if (!found->second.answer) was_silent_ = true;
+  if (!found->second.answer) had_unanswered_call_ = true;
   found->second.handled = handled;
   found->second.events = std::move(events);
-  learn_from_abandoned(found);
+  record_late_outcomes(found);
   announce_change();
 }
 
-void OpenCalls::learn_from_abandoned(Calls::iterator found) {
+void OpenCalls::record_late_outcomes(Calls::iterator found) {
   Call& call = found->second;
   if (!call.answer) return;
   const CallAnswer& answer = *call.answer;
   for (; call.handled < answer.handled && !call.events.empty(); ++call.handled, call.events.pop_front())
-    late_.push_back({std::move(call.events.front()), Outcome::delivered()});
+    late_outcomes_.push_back({std::move(call.events.front()), Outcome::delivered()});
   // Without any progress the service was silent, so no attempt was counted, and it has not seen the cancel either.
   if (answer.is_final && answer.failure && !call.has_progress && !call.events.empty())
-    late_.push_back({std::move(call.events.front()), *answer.failure});
-  while (late_.size() > kMostLateOutcomes) late_.pop_front();
+    late_outcomes_.push_back({std::move(call.events.front()), *answer.failure});
+  while (late_outcomes_.size() > kMostLateOutcomes) late_outcomes_.pop_front();
   if (answer.is_final) calls_.erase(found);
 }
 
 std::optional<Outcome> OpenCalls::recall(const Event& event) {
   const std::lock_guard lock(mutex_);
   std::optional<Outcome> known;
-  for (Late& late : late_) {
+  for (LateOutcome& late : late_outcomes_) {
     if (!late.event.is(event)) continue;
     late.event.follow(event);
     late.is_recalled = true;
@@ -106,12 +106,12 @@ std::optional<Outcome> OpenCalls::recall(const Event& event) {
 
 void OpenCalls::forget(const Event& event) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(late_, [&](const Late& late) { return late.is_recalled && late.event.is(event); });
+  std::erase_if(late_outcomes_, [&](const LateOutcome& late) { return late.is_recalled && late.event.is(event); });
 }
 
 Outcome OpenCalls::next_success() {
   const std::lock_guard lock(mutex_);
-  return std::exchange(was_silent_, false) ? Outcome::delivered() : handled_outcome();
+  return std::exchange(had_unanswered_call_, false) ? Outcome::delivered() : handled_outcome();
 }
 
 std::string OpenCalls::outage() const {
@@ -133,7 +133,7 @@ void OpenCalls::record(Id id, CallAnswer answer) {
   if (found == calls_.end() || !found->second.runs()) return;
   if (!answer.is_final) found->second.has_progress = true;
   found->second.answer = std::move(answer);
-  if (found->second.is_abandoned) learn_from_abandoned(found);
+  if (found->second.is_abandoned) record_late_outcomes(found);
   announce_change();
 }
 

@@ -98,13 +98,13 @@ class OpenCalls {
   };
   using Calls = std::map<Id, Call>;
   /// An outcome that came after its call was abandoned.
-  struct Late {
+  struct LateOutcome {
     AbandonedEvent event;
     Outcome outcome;
     bool is_recalled{false};
   };
 
-  void learn_from_abandoned(Calls::iterator found);
+  void record_late_outcomes(Calls::iterator found);
   void announce_change();
 
   const std::size_t concurrency_;
@@ -113,8 +113,8 @@ class OpenCalls {
   std::uint64_t version_{0};
   Id last_id_{0};
   Calls calls_;
-  std::deque<Late> late_;  ///< The oldest is the first.
-  bool was_silent_{false};
+  std::deque<LateOutcome> late_outcomes_;  ///< The oldest is the first.
+  bool had_unanswered_call_{false};
   std::string ended_;
 };
 

@@ -23,12 +23,12 @@ SentCall::SentCall(LinkedService service, OpenCalls::Id id, std::deque<BegunEven
     : service_(service),
       id_(id),
       deliveries_(std::move(deliveries)),
-      budget_(deliveries_.front()->budget),
-      begun_(Clock::now()),
-      deadline_(begun_ + std::min<Duration>(budget_, kCallSlice + service.handlers.timeout)) {}
+      time_budget_(deliveries_.front()->budget),
+      started_at_(Clock::now()),
+      deadline_(started_at_ + std::min<Duration>(time_budget_, kCallSlice + service.handlers.timeout)) {}
 
 SentCall::Clock::time_point SentCall::due() const {
-  return may_be_trimmed() ? std::min<Clock::time_point>(deadline_, begun_ + kTrimAfter) : deadline_;
+  return may_be_trimmed() ? std::min<Clock::time_point>(deadline_, started_at_ + kTrimAfter) : deadline_;
 }
 
 bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
@@ -38,7 +38,7 @@ bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
   if (is_interrupted && cancelled_ != Cancelled::no)
     deadline_ = std::min<Clock::time_point>(deadline_, now + kTimeToAnswerAtStop);
   else if (answer && cancelled_ == Cancelled::for_time)  // The handler may yet succeed.
-    deadline_ = std::max<Clock::time_point>(deadline_, begun_ + budget_);
+    deadline_ = std::max<Clock::time_point>(deadline_, started_at_ + time_budget_);
 
   if ((answer && answer->is_final) || (cancelled_ != Cancelled::no && now >= deadline_)) {
     finish(answer, window);
@@ -46,7 +46,7 @@ bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
   }
   if (cancelled_ == Cancelled::no && (now >= deadline_ || is_interrupted)) {
     cancel(now >= deadline_ ? Cancelled::for_time : Cancelled::for_stop, now);
-  } else if (may_be_trimmed() && now >= begun_ + kTrimAfter) {
+  } else if (may_be_trimmed() && now >= started_at_ + kTrimAfter) {
     is_trimmed_ = true;
     service_.pipes.write(trim_message(id_));
   }
@@ -55,9 +55,10 @@ bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
 
 // After any answer, only the event that follows the handled ones may still run.
 void SentCall::follow(const CallAnswer& answer, IWindow& window) {
-  const std::size_t succeeded = std::min(answer.handled - std::min(answer.handled, handled_), deliveries_.size());
+  const std::size_t succeeded =
+      std::min(answer.handled - std::min(answer.handled, handled_events_), deliveries_.size());
   put_back_all_but(succeeded + 1, window);
-  for (std::size_t count = 0; count < succeeded; ++count, ++handled_, deliveries_.pop_front())
+  for (std::size_t count = 0; count < succeeded; ++count, ++handled_events_, deliveries_.pop_front())
     window.end(*deliveries_.front(), service_.calls.next_success());
 }
 
@@ -75,7 +76,7 @@ void SentCall::finish(const std::optional<CallAnswer>& answer, IWindow& window) 
   } else {
     std::deque<AbandonedEvent> events;
     for (const BegunEvent* delivery : deliveries_) events.emplace_back(*delivery->event);
-    service_.calls.abandon(id_, handled_, std::move(events));
+    service_.calls.abandon(id_, handled_events_, std::move(events));
   }
   std::optional<Outcome> failure = failure_of(answer);
   // The followers must wait again before the failure is told, so that the window holds them back.
@@ -93,7 +94,7 @@ std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& ans
   if (answer && answer->is_final && (cancelled_ == Cancelled::no || !answer->failure)) return answer->failure;
   if (cancelled_ == Cancelled::for_stop) return Outcome::not_attempted("the relay stopped before the handler ended");
   if (answer) {
-    const Duration budget = std::chrono::duration_cast<std::chrono::milliseconds>(budget_);
+    const Duration budget = std::chrono::duration_cast<std::chrono::milliseconds>(time_budget_);
     return failed_outcome("the handler took longer than " +
                           format_duration(std::min(service_.handlers.timeout, budget)));
   }
@@ -104,7 +105,7 @@ std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& ans
 
 void SentCall::abandon() {
   if (cancelled_ == Cancelled::no) service_.pipes.write(cancel_message(id_));
-  service_.calls.abandon(id_, handled_, {});
+  service_.calls.abandon(id_, handled_events_, {});
 }
 
 }  // namespace waybill::transports

@@ -32,8 +32,8 @@ class SentCall {
   /// Returns when process_answers() has something to do, even if the service says nothing.
   [[nodiscard]] Clock::time_point due() const;
   /// Returns how many of its events are known to have succeeded.
-  [[nodiscard]] std::size_t handled() const noexcept { return handled_; }
-  [[nodiscard]] Clock::time_point begun() const noexcept { return begun_; }
+  [[nodiscard]] std::size_t handled() const noexcept { return handled_events_; }
+  [[nodiscard]] Clock::time_point begun() const noexcept { return started_at_; }
 
  private:
   enum class Cancelled { no, for_time, for_stop };
@@ -48,9 +48,9 @@ class SentCall {
   LinkedService service_;
   OpenCalls::Id id_;
   std::deque<BegunEvent*> deliveries_;  ///< These are under way. They follow the handled ones.
-  std::size_t handled_{0};
-  Duration budget_;
-  Clock::time_point begun_;
+  std::size_t handled_events_{0};
+  Duration time_budget_;
+  Clock::time_point started_at_;
   Clock::time_point deadline_;  ///< At this time the call is cancelled or, if it was, abandoned.
   bool is_trimmed_{false};
   Cancelled cancelled_{Cancelled::no};

@@ -36,7 +36,7 @@ class ServiceTransport final : public ITransport, private ISender {
   using Clock = SentCall::Clock;
 
   /// A call that has reserved a slot, and is being filled with events.
-  struct Draft {
+  struct UnsentCall {
     OpenCalls::Id id;
     std::deque<BegunEvent*> deliveries{};
     CallMessage message{};
@@ -59,9 +59,9 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   void abandon() noexcept override {
-    for (const Draft& draft : drafts_) service_.calls.close(draft.id);
+    for (const UnsentCall& draft : unsent_calls_) service_.calls.close(draft.id);
     for (SentCall& call : sent_) call.abandon();
-    drafts_.clear();
+    unsent_calls_.clear();
     sent_.clear();
   }
 
@@ -81,13 +81,13 @@ class ServiceTransport final : public ITransport, private ISender {
       const std::size_t before = call->handled();
       const bool is_over = call->process_answers(window, now);
       has_ended_some = has_ended_some || is_over || call->handled() > before;
-      if (is_over) fit_call_size(call->handled(), now - call->begun() < kCallSlice);
+      if (is_over) adapt_call_size(call->handled(), now - call->begun() < kCallSlice);
       call = is_over ? sent_.erase(call) : std::next(call);
     }
     return has_ended_some;
   }
 
-  void fit_call_size(std::size_t handled, bool was_quick) {
+  void adapt_call_size(std::size_t handled, bool was_quick) {
     call_size_ = std::clamp<std::size_t>(was_quick ? std::max(call_size_, 2 * handled) : handled, 1, kMostEventsOfCall);
   }
 
@@ -97,14 +97,14 @@ class ServiceTransport final : public ITransport, private ISender {
       refuse_all(window, outage);
       return false;
     }
-    const bool waits_for_room = open_drafts(window);
+    const bool waits_for_room = open_unsent_calls(window);
     // Events are dealt out in turn, since they may be slower than the last ones were.
     for (bool has_grown = true; has_grown;) {
       has_grown = false;
-      for (Draft& draft : drafts_) has_grown = grow(draft, window) || has_grown;
+      for (UnsentCall& draft : unsent_calls_) has_grown = try_add_event(draft, window) || has_grown;
     }
-    for (; !drafts_.empty(); drafts_.pop_front()) {
-      Draft& draft = drafts_.front();
+    for (; !unsent_calls_.empty(); unsent_calls_.pop_front()) {
+      UnsentCall& draft = unsent_calls_.front();
       const std::string text = draft.message.text(draft.id);
       sent_.emplace_back(service_, draft.id, std::move(draft.deliveries));
       service_.pipes.write(text);
@@ -113,9 +113,9 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   /// Gives each free place its first event. Returns as begin_calls().
-  bool open_drafts(IWindow& window) {
-    while (sent_.size() + drafts_.size() < slots()) {
-      Draft draft{};
+  bool open_unsent_calls(IWindow& window) {
+    while (sent_.size() + unsent_calls_.size() < slots()) {
+      UnsentCall draft{};
       if (!add_next(draft, window)) return false;
       const std::optional<OpenCalls::Id> id = service_.calls.open();
       if (!id) {
@@ -123,13 +123,13 @@ class ServiceTransport final : public ITransport, private ISender {
         return true;
       }
       draft.id = *id;
-      drafts_.push_back(std::move(draft));
+      unsent_calls_.push_back(std::move(draft));
     }
     return false;
   }
 
   /// Returns whether the draft has got one more event.
-  bool grow(Draft& draft, IWindow& window) {
+  bool try_add_event(UnsentCall& draft, IWindow& window) {
     if (draft.deliveries.size() >= call_size_ || draft.message.size() >= kFullCallBytes) return false;
     if (BegunEvent* follower = window.begin_follower(*draft.deliveries.back())) {
       if (!add(*follower, draft)) return true;
@@ -138,7 +138,7 @@ class ServiceTransport final : public ITransport, private ISender {
     return add_next(draft, window);
   }
 
-  bool add_next(Draft& draft, IWindow& window) {
+  bool add_next(UnsentCall& draft, IWindow& window) {
     while (BegunEvent* next = window.begin_next()) {
       std::optional<Outcome> outcome = add(*next, draft);
       if (!outcome) return true;
@@ -149,7 +149,7 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   /// Returns the outcome of an event that is not to be given to a handler.
-  std::optional<Outcome> add(BegunEvent& delivery, Draft& draft) const {
+  std::optional<Outcome> add(BegunEvent& delivery, UnsentCall& draft) const {
     const Event& event = *delivery.event;
     const std::set<std::string>& types = service_.handlers.types;
     // Claims pass over such events, but a store need not heed that.
@@ -181,7 +181,7 @@ class ServiceTransport final : public ITransport, private ISender {
 
   LinkedService service_;
   std::size_t call_size_{1};  ///< The most events for one call: as many as lately fitted into kCallSlice.
-  std::deque<Draft> drafts_;
+  std::deque<UnsentCall> unsent_calls_;
   std::list<SentCall> sent_;
 };
 

@@ -115,7 +115,7 @@ class SubstringIndex {
   }
 
   /// Forgets those that the other text does not have.
-  void keep_those_in(std::string_view other) {
+  void retain_substrings_of(std::string_view other) {
     for (Slot& slot : slots_) slot.is_kept = false;
     for (std::size_t at = 0; at + kRun <= other.size(); ++at) slot_of(&other[at]).is_kept = true;
   }
@@ -231,31 +231,32 @@ std::string answer_in_utf8(std::string_view head, std::string_view content_type,
 MaskedAnswer::MaskedAnswer(std::string_view text, bool is_cut)
     : text_(text.size() > kHead ? whole_characters(text.substr(0, kHead)) : text),
       is_cut_(is_cut || text.size() > kHead) {
-  places_.reserve(text_.size());
+  source_ranges_.reserve(text_.size());
   answer::fold(text_, [this](char c, std::size_t begin, std::size_t end) {
-    folded_ += c;
-    places_.push_back({static_cast<std::uint16_t>(begin), static_cast<std::uint16_t>(end)});
+    normalized_text_ += c;
+    source_ranges_.push_back({static_cast<std::uint16_t>(begin), static_cast<std::uint16_t>(end)});
   });
-  hidden_.resize(folded_.size());
+  is_byte_masked_.resize(normalized_text_.size());
 }
 
-bool MaskedAnswer::stands_alone(std::size_t at, std::size_t size) const {
-  const std::size_t begin = places_[at].begin;
-  const std::size_t end = places_[at + size - 1].end;
+bool MaskedAnswer::is_whole_word(std::size_t at, std::size_t size) const {
+  const std::size_t begin = source_ranges_[at].begin;
+  const std::size_t end = source_ranges_[at + size - 1].end;
   return (begin == 0 || !answer::is_alnum(text_[begin - 1])) && (end == text_.size() || !answer::is_alnum(text_[end]));
 }
 
 std::vector<bool> MaskedAnswer::matches_of(std::string_view sent, std::size_t shortest) const {
-  std::vector<bool> marks(folded_.size());
-  if (sent.size() >= answer::kRun && folded_.size() >= answer::kRun) {
-    const bool is_longer = sent.size() > folded_.size();  // a body may have any size
-    answer::SubstringIndex runs(is_longer ? std::string_view{folded_} : sent);
-    if (is_longer) runs.keep_those_in(sent);
-    for (std::size_t at = 0; at + answer::kRun <= folded_.size(); ++at)
-      if (runs.has(&folded_[at])) std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), answer::kRun, true);
+  std::vector<bool> marks(normalized_text_.size());
+  if (sent.size() >= answer::kRun && normalized_text_.size() >= answer::kRun) {
+    const bool is_longer = sent.size() > normalized_text_.size();  // a body may have any size
+    answer::SubstringIndex runs(is_longer ? std::string_view{normalized_text_} : sent);
+    if (is_longer) runs.retain_substrings_of(sent);
+    for (std::size_t at = 0; at + answer::kRun <= normalized_text_.size(); ++at)
+      if (runs.has(&normalized_text_[at]))
+        std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), answer::kRun, true);
   } else if (sent.size() >= shortest) {
-    for (std::size_t at = folded_.find(sent); at != answer::kAbsent; at = folded_.find(sent, at + 1))
-      if (sent.size() >= answer::kShortestText || stands_alone(at, sent.size()))
+    for (std::size_t at = normalized_text_.find(sent); at != answer::kAbsent; at = normalized_text_.find(sent, at + 1))
+      if (sent.size() >= answer::kShortestText || is_whole_word(at, sent.size()))
         std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), sent.size(), true);
   }
   return marks;
@@ -266,15 +267,15 @@ void MaskedAnswer::hide_piece(std::string_view piece, std::size_t shortest) {
   if (sent.size() < shortest) return;
   const std::vector<bool> marks = matches_of(sent, shortest);
   for (std::size_t at = 0; at < marks.size(); ++at)
-    if (marks[at]) hidden_[at] = true;
+    if (marks[at]) is_byte_masked_[at] = true;
   // The cut may have left too little of it to be found.
   for (std::size_t size = 2; is_cut_ && size < std::min(sent.size(), answer::kRun); ++size)
-    if (folded_.ends_with(std::string_view{sent}.substr(0, size)))
-      std::fill(hidden_.end() - static_cast<std::ptrdiff_t>(size), hidden_.end(), true);
+    if (normalized_text_.ends_with(std::string_view{sent}.substr(0, size)))
+      std::fill(is_byte_masked_.end() - static_cast<std::ptrdiff_t>(size), is_byte_masked_.end(), true);
 }
 
 void MaskedAnswer::hide_secret(std::string_view secret) {
-  if (folded_.size() < answer::kShortestWord) return;
+  if (normalized_text_.size() < answer::kShortestWord) return;
   hide_piece(secret, answer::kShortestWord);
   // A receiver names the KEY of `Bearer KEY`, `code=KEY` and `session=KEY; lang=en` by itself.
   secret.remove_prefix(std::min(secret.find_first_not_of(' '), secret.size()));
@@ -286,17 +287,17 @@ void MaskedAnswer::hide_secret(std::string_view secret) {
 
 void MaskedAnswer::hide_body(std::string_view body) {
   // Most answers to a success are too short to hold a run of a body, which then need not be read.
-  if (folded_.size() < (body.size() > kHead ? answer::kRun : answer::kShortestText)) return;
+  if (normalized_text_.size() < (body.size() > kHead ? answer::kRun : answer::kShortestText)) return;
   const std::string sent = answer::folded(body);
   const std::vector<bool> marks = matches_of(sent, answer::kShortestText);
   constexpr std::string_view kPunctuation = "{}[],:\"";
   for (std::size_t begin = 0, end = 0; begin < marks.size(); begin = std::max(end, begin + 1)) {
     for (end = begin; end < marks.size() && marks[end];) ++end;
-    std::string_view match = std::string_view{folded_}.substr(begin, end - begin);
+    std::string_view match = std::string_view{normalized_text_}.substr(begin, end - begin);
     match.remove_prefix(std::min(match.find_first_not_of(kPunctuation), match.size()));
     match = match.substr(0, match.find_last_not_of(kPunctuation) + 1);
     if (!match.empty() && !answer::is_member_name(match, sent))
-      std::fill_n(hidden_.begin() + (match.data() - folded_.data()), match.size(), true);
+      std::fill_n(is_byte_masked_.begin() + (match.data() - normalized_text_.data()), match.size(), true);
   }
 }
 
@@ -304,13 +305,13 @@ std::string MaskedAnswer::shown() const {
   std::string text;
   std::size_t done = 0;
   const auto continues = [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80; };
-  for (std::size_t at = 0; at < hidden_.size(); ++at) {
-    if (!hidden_[at]) continue;
+  for (std::size_t at = 0; at < is_byte_masked_.size(); ++at) {
+    if (!is_byte_masked_[at]) continue;
     // A match may begin and end within a character: it shares only some bytes with that which was sent.
-    std::size_t begin = std::max<std::size_t>(places_[at].begin, done);
+    std::size_t begin = std::max<std::size_t>(source_ranges_[at].begin, done);
     while (begin > done && continues(text_[begin])) --begin;
-    if (at == 0 || !hidden_[at - 1]) text.append(text_, done, begin - done).append("***");
-    done = std::max<std::size_t>(done, places_[at].end);
+    if (at == 0 || !is_byte_masked_[at - 1]) text.append(text_, done, begin - done).append("***");
+    done = std::max<std::size_t>(done, source_ranges_[at].end);
     while (done < text_.size() && continues(text_[done])) ++done;
   }
   text.append(text_, done);

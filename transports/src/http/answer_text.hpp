@@ -31,19 +31,19 @@ class MaskedAnswer {
   [[nodiscard]] std::string shown() const;
 
  private:
-  struct Place {
+  struct ByteRange {
     std::uint16_t begin;
     std::uint16_t end;
   };
   void hide_piece(std::string_view piece, std::size_t shortest);
   [[nodiscard]] std::vector<bool> matches_of(std::string_view sent, std::size_t shortest) const;
-  [[nodiscard]] bool stands_alone(std::size_t at, std::size_t size) const;
+  [[nodiscard]] bool is_whole_word(std::size_t at, std::size_t size) const;
 
   std::string text_;
   bool is_cut_;
-  std::string folded_;         ///< The text is compared in this normalized form.
-  std::vector<Place> places_;  ///< The list gives the range in `text_` of each byte of `folded_`.
-  std::vector<bool> hidden_;   ///< The mask says which bytes of `folded_` are masked.
+  std::string normalized_text_;           ///< The text is compared in this normalized form.
+  std::vector<ByteRange> source_ranges_;  ///< The list gives the range in `text_` of each byte of `normalized_text_`.
+  std::vector<bool> is_byte_masked_;      ///< The mask says which bytes of `normalized_text_` are masked.
 };
 
 }  // namespace waybill::transports

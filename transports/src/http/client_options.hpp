@@ -1,5 +1,5 @@
 #pragma once
-// What an HttpClient works out from its options before its first request.
+// Checks the files and the proxy in an HTTP destination's options, and lists the secrets that its requests contain.
 
 #include <string>
 #include <vector>

@@ -18,14 +18,14 @@ bool is_blank(char c) { return static_cast<unsigned char>(c) <= ' '; }
 bool is_letter(char c) { return lower(c) >= 'a' && lower(c) <= 'z'; }
 
 /// Returns the text from `wanted` on, in any letter case, or an empty one.
-std::string_view from(std::string_view wanted, std::string_view text) {
+std::string_view suffix_starting_at(std::string_view wanted, std::string_view text) {
   const auto same = [](char c, char other) { return lower(c) == other; };
   const auto* at = std::search(text.begin(), text.end(), wanted.begin(), wanted.end(), same);
   return text.substr(static_cast<std::size_t>(at - text.begin()));
 }
 
 /// Takes a tag off the front of `text`, and returns its name in lower case. A `>` in a quoted value does not end it.
-std::string cut_tag(std::string_view& text) {
+std::string consume_tag(std::string_view& text) {
   std::string name;
   std::size_t at = 1;
   for (; at < text.size() && !is_blank(text[at]) && text[at] != '>'; ++at) name += lower(text[at]);
@@ -37,7 +37,7 @@ std::string cut_tag(std::string_view& text) {
 }
 
 /// Takes a character reference off the front of `text`. One that is not known stands for itself.
-std::string cut_reference(std::string_view& text) {
+std::string consume_character_reference(std::string_view& text) {
   constexpr auto kNames = std::to_array<std::pair<std::string_view, const char*>>(
       {{"amp", "&"}, {"lt", "<"}, {"gt", ">"}, {"quot", "\""}, {"apos", "'"}, {"nbsp", " "}});
   const std::size_t end = text.substr(0, 10).find(';');
@@ -76,7 +76,8 @@ bool is_html(std::string_view head) {
   const std::size_t first = head.find_first_not_of(" \t\r\n\xEF\xBB\xBF");
   if (first == std::string_view::npos || head[first] != '<') return false;
   constexpr std::array<std::string_view, 6> kSigns{"<!doctype html", "<html", "<head>", "<body>", "<title>", "<h1>"};
-  return std::any_of(kSigns.begin(), kSigns.end(), [&](auto sign) { return !html::from(sign, head).empty(); });
+  return std::any_of(kSigns.begin(), kSigns.end(),
+                     [&](auto sign) { return !html::suffix_starting_at(sign, head).empty(); });
 }
 
 std::string words_of_html(std::string_view page) {
@@ -87,15 +88,15 @@ std::string words_of_html(std::string_view page) {
     const char c = page.front();
     const char next = page.size() > 1 ? page[1] : '/';
     if (page.starts_with("<!--")) {
-      page = html::from("-->", page);
+      page = html::suffix_starting_at("-->", page);
       page.remove_prefix(std::min<std::size_t>(3, page.size()));
     } else if (c == '<' && (html::is_letter(next) || next == '/' || next == '!' || next == '?')) {
-      const std::string name = html::cut_tag(page);
+      const std::string name = html::consume_tag(page);
       if (!html::is_inline(name)) html::add_blank(*words);
-      if (name == "style" || name == "script" || name == "svg") page = html::from("</" + name, page);
+      if (name == "style" || name == "script" || name == "svg") page = html::suffix_starting_at("</" + name, page);
       words = name == "title" ? &title : &body;
     } else if (c == '&') {
-      *words += html::cut_reference(page);
+      *words += html::consume_character_reference(page);
     } else {
       html::is_blank(c) ? html::add_blank(*words) : words->push_back(c);
       page.remove_prefix(1);

@@ -22,8 +22,8 @@ HttpPoller::Pool::Pool(HttpPoller& poller, std::size_t most_connections) : polle
 
 HttpPoller::Pool::~Pool() {
   curl_multi_cleanup(handle_);
-  for (std::size_t at = poller_.owners_.size(); at-- > 0;)
-    if (poller_.owners_[at] == this) poller_.forget(poller_.watched_[at].fd);
+  for (std::size_t at = poller_.pool_of_descriptor_.size(); at-- > 0;)
+    if (poller_.pool_of_descriptor_[at] == this) poller_.forget(poller_.poll_descriptors_[at].fd);
 }
 
 int HttpPoller::Pool::on_socket(CURL* /*request*/, curl_socket_t socket, int what, void* self,
@@ -46,7 +46,7 @@ int HttpPoller::Pool::on_timer(CURLM* /*handle*/, long milliseconds, void* self)
   return 0;
 }
 
-bool HttpPoller::Pool::act(curl_socket_t socket, int events) {
+bool HttpPoller::Pool::run_socket_action(curl_socket_t socket, int events) {
   int count = 0;
   curl_multi_socket_action(handle_, socket, events, &count);
   bool has_ended = false;
@@ -63,8 +63,8 @@ bool HttpPoller::Pool::act(curl_socket_t socket, int events) {
 
 HttpPoller::HttpPoller() : wake_descriptor_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (wake_descriptor_ < 0) throw TransportError("no descriptor: " + std::generic_category().message(errno));
-  watched_.push_back({wake_descriptor_, POLLIN, 0});
-  owners_.push_back(nullptr);
+  poll_descriptors_.push_back({wake_descriptor_, POLLIN, 0});
+  pool_of_descriptor_.push_back(nullptr);
 }
 
 HttpPoller::~HttpPoller() {
@@ -79,25 +79,25 @@ std::shared_ptr<HttpPoller::Pool> HttpPoller::pool(const std::string& key, std::
 }
 
 void HttpPoller::watch(Pool& pool, int socket, short events) {
-  const auto [place, is_new] = places_.try_emplace(socket, watched_.size());
+  const auto [place, is_new] = index_by_socket_.try_emplace(socket, poll_descriptors_.size());
   if (is_new) {
-    watched_.emplace_back();
-    owners_.emplace_back();
+    poll_descriptors_.emplace_back();
+    pool_of_descriptor_.emplace_back();
   }
-  watched_[place->second] = {socket, events, 0};
-  owners_[place->second] = &pool;
+  poll_descriptors_[place->second] = {socket, events, 0};
+  pool_of_descriptor_[place->second] = &pool;
 }
 
 void HttpPoller::forget(int socket) {
-  const auto place = places_.find(socket);
-  if (place == places_.end()) return;
+  const auto place = index_by_socket_.find(socket);
+  if (place == index_by_socket_.end()) return;
   const std::size_t at = place->second;
-  watched_[at] = watched_.back();
-  owners_[at] = owners_.back();
-  places_.at(watched_[at].fd) = at;
-  watched_.pop_back();
-  owners_.pop_back();
-  places_.erase(socket);
+  poll_descriptors_[at] = poll_descriptors_.back();
+  pool_of_descriptor_[at] = pool_of_descriptor_.back();
+  index_by_socket_.at(poll_descriptors_[at].fd) = at;
+  poll_descriptors_.pop_back();
+  pool_of_descriptor_.pop_back();
+  index_by_socket_.erase(socket);
 }
 
 void HttpPoller::poll(Duration wait) {
@@ -105,16 +105,16 @@ void HttpPoller::poll(Duration wait) {
   for (const auto& [key, pool] : pools_) {
     if (pool->timer_ && *pool->timer_ <= steady_time()) {
       pool->timer_.reset();  // It fires once. libcurl sets the next one while it acts.
-      if (pool->act(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
+      if (pool->run_socket_action(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
     }
     if (pool->timer_) wait = std::min(wait, *pool->timer_ - steady_time());
   }
   const auto longest = std::chrono::ceil<std::chrono::milliseconds>(std::max(wait, Duration{0}));
-  if (::poll(watched_.data(), watched_.size(), static_cast<int>(longest.count())) <= 0) return;
+  if (::poll(poll_descriptors_.data(), poll_descriptors_.size(), static_cast<int>(longest.count())) <= 0) return;
   // libcurl changes the list while it acts.
   std::vector<std::pair<pollfd, Pool*>> ready;
-  for (std::size_t at = 0; at < watched_.size(); ++at)
-    if (watched_[at].revents != 0) ready.emplace_back(watched_[at], owners_[at]);
+  for (std::size_t at = 0; at < poll_descriptors_.size(); ++at)
+    if (poll_descriptors_[at].revents != 0) ready.emplace_back(poll_descriptors_[at], pool_of_descriptor_[at]);
   for (const auto& [socket, pool] : ready) {
     if (pool == nullptr) {
       eventfd_t wakes = 0;
@@ -124,8 +124,8 @@ void HttpPoller::poll(Duration wait) {
     // After an error or a hang-up, libcurl learns what has happened by reading or writing, as in its own loop.
     const bool is_broken = (socket.revents & (POLLERR | POLLHUP | POLLNVAL)) != 0;
     const int events = is_broken ? socket.events : socket.revents;
-    (void)pool->act(socket.fd,
-                    ((events & POLLIN) != 0 ? CURL_CSELECT_IN : 0) | ((events & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0));
+    (void)pool->run_socket_action(
+        socket.fd, ((events & POLLIN) != 0 ? CURL_CSELECT_IN : 0) | ((events & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0));
   }
 }
 

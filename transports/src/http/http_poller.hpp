@@ -47,7 +47,7 @@ class HttpPoller final : public IPoller {
     static int on_socket(CURL* request, curl_socket_t socket, int what, void* self, void* assigned) noexcept;
     static int on_timer(CURLM* handle, long milliseconds, void* self) noexcept;
     /// Returns whether a request has ended.
-    bool act(curl_socket_t socket, int events);
+    bool run_socket_action(curl_socket_t socket, int events);
 
     HttpPoller& poller_;
     CURLM* handle_;
@@ -71,9 +71,9 @@ class HttpPoller final : public IPoller {
   void watch(Pool& pool, int socket, short events);
   void forget(int socket);
 
-  std::vector<pollfd> watched_;  ///< The first is the eventfd of wake(), and the others are sockets.
-  std::vector<Pool*> owners_;    ///< There is one for each of those.
-  std::unordered_map<int, std::size_t> places_;
+  std::vector<pollfd> poll_descriptors_;   ///< The first is the eventfd of wake(), and the others are sockets.
+  std::vector<Pool*> pool_of_descriptor_;  ///< It has an entry for each of poll_descriptors_.
+  std::unordered_map<int, std::size_t> index_by_socket_;
   int wake_descriptor_;
   std::map<std::string, std::shared_ptr<Pool>> pools_;
 };

@@ -14,8 +14,8 @@ HttpSender::HttpSender(HttpOptions options)
       writer_(options_),
       client_(options_),
       requests_(options_.concurrency),
-      free_(options_.concurrency) {
-  std::iota(free_.begin(), free_.end(), std::size_t{0});
+      free_slots_(options_.concurrency) {
+  std::iota(free_slots_.begin(), free_slots_.end(), std::size_t{0});
 }
 
 void HttpSender::advance(IWindow& window, Duration wait) {
@@ -28,7 +28,7 @@ void HttpSender::advance(IWindow& window, Duration wait) {
 }
 
 void HttpSender::fill_slots(IWindow& window) {
-  while (!free_.empty() && !is_retired_) {
+  while (!free_slots_.empty() && !is_retired_) {
     BegunEvent* const delivery = window.begin_next();
     if (delivery == nullptr) return;
     start(window, *delivery);
@@ -48,8 +48,8 @@ void HttpSender::await_answer(IWindow& window, Duration wait) {
 void HttpSender::abandon() noexcept {
   client_.abandon();
   std::fill(requests_.begin(), requests_.end(), nullptr);
-  free_.resize(requests_.size());
-  std::iota(free_.begin(), free_.end(), std::size_t{0});
+  free_slots_.resize(requests_.size());
+  std::iota(free_slots_.begin(), free_slots_.end(), std::size_t{0});
 }
 
 void HttpSender::start(IWindow& window, BegunEvent& delivery) {
@@ -57,7 +57,7 @@ void HttpSender::start(IWindow& window, BegunEvent& delivery) {
   const milliseconds limit = std::max(milliseconds{1}, std::min(std::chrono::floor<milliseconds>(delivery.budget),
                                                                 std::chrono::ceil<milliseconds>(options_.timeout)));
   try {
-    client_.start(free_.back(), writer_.write(*delivery.event, SystemClock().now()), limit);
+    client_.start(free_slots_.back(), writer_.write(*delivery.event, SystemClock().now()), limit);
   } catch (const InvalidEvent& error) {
     return window.end(delivery, Outcome::rejected(error.what()));
   } catch (const TransportError& error) {
@@ -65,13 +65,13 @@ void HttpSender::start(IWindow& window, BegunEvent& delivery) {
   } catch (const std::exception& error) {
     return window.end(delivery, Outcome::retry(std::string("the transport failed: ") + error.what()));
   }
-  requests_[free_.back()] = &delivery;
-  free_.pop_back();
+  requests_[free_slots_.back()] = &delivery;
+  free_slots_.pop_back();
 }
 
 void HttpSender::take(IWindow& window, const Ended& ended) {
   BegunEvent& delivery = *std::exchange(requests_[ended.tag], nullptr);
-  free_.push_back(ended.tag);
+  free_slots_.push_back(ended.tag);
   Verdict verdict = judge(ended, options_, SystemClock().now());
   name_endpoint(verdict, ended, fields_, true);
   window.end(delivery, std::move(verdict.outcome));

@@ -41,7 +41,7 @@ class HttpSender final : public ITransport, public ISender {
   HttpClient client_;
   EndpointFields fields_{writer_.address().fields()};
   std::vector<BegunEvent*> requests_;  ///< The index is the client's tag.
-  std::vector<std::size_t> free_;
+  std::vector<std::size_t> free_slots_;
   bool is_retired_{false};
 };
 

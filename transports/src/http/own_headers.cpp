@@ -39,12 +39,12 @@ bool is_named_by(std::string_view globs, std::string_view line) {
   return false;
 }
 
-struct OwnedHeaders {
+struct ReservedHeaders {
   std::string_view globs;
   const char* why;
 };
 
-constexpr auto kOwnedHeaders = std::to_array<OwnedHeaders>({
+constexpr auto kOwnedHeaders = std::to_array<ReservedHeaders>({
     {"host ", "the URL's host"},
     {"content-length content-encoding transfer-encoding trailer ", "set by the body that is sent"},
     {"content-type ", "set by the options mode and content_type"},
@@ -67,7 +67,7 @@ bool has_unknown_placeholder(std::string_view value) {
 }
 
 /// Returns why the header can't be added, or an empty string.
-std::string fault_of_header(std::string_view line, const HttpOptions& options) {
+std::string invalid_header_reason(std::string_view line, const HttpOptions& options) {
   if (!is_header_line(line)) return "write each as 'Name: value', on one line and without control characters";
   if (std::string conflict = conflict_of_header(line); !conflict.empty()) return conflict + "; leave it out";
   const std::string name = name_in_line(line);
@@ -131,7 +131,7 @@ bool is_fixed_attribute(std::string_view name) {
 }
 
 std::string conflict_of_header(std::string_view line) {
-  for (const OwnedHeaders& owned : kOwnedHeaders)
+  for (const ReservedHeaders& owned : kOwnedHeaders)
     if (is_named_by(owned.globs, line)) return name_in_line(line) + " is " + owned.why;
   const bool is_attribute = is_named_by("ce-* ", line) && is_fixed_attribute(lower_name_in(line).substr(3));
   return is_attribute ? name_in_line(line) + " is an attribute of the event" : "";
@@ -139,7 +139,8 @@ std::string conflict_of_header(std::string_view line) {
 
 void add_checked_headers(std::string_view lines, HttpOptions& options) {
   for (const std::string_view line : detail::split_at('\n', lines)) {
-    if (const std::string fault = fault_of_header(line, options); !fault.empty()) throw ConfigError("header: " + fault);
+    if (const std::string fault = invalid_header_reason(line, options); !fault.empty())
+      throw ConfigError("header: " + fault);
     options.headers.emplace_back(line);
   }
 }

@@ -15,20 +15,21 @@ struct TooMuchInflated : FormError {
   using FormError::FormError;
 };
 
-class Inflating final : public ISource {
+class InflatingSource final : public ISource {
  public:
-  Inflating(ISource& packed, Wrapper wrapper, std::size_t& allowance) : packed_(packed), allowance_(allowance) {
+  InflatingSource(ISource& packed, Wrapper wrapper, std::size_t& allowance)
+      : compressed_source_(packed), allowed_output_bytes_(allowance) {
     const int bits = wrapper == Wrapper::gzip ? MAX_WBITS + 16 : wrapper == Wrapper::zlib ? MAX_WBITS : -MAX_WBITS;
     if (inflateInit2(&stream_, bits) != Z_OK) throw std::bad_alloc();
   }
-  ~Inflating() override { inflateEnd(&stream_); }
+  ~InflatingSource() override { inflateEnd(&stream_); }
 
   std::string_view read() override {
-    stream_.next_out = reinterpret_cast<Bytef*>(plain_.data());
-    stream_.avail_out = static_cast<uInt>(plain_.size());
-    while (stream_.avail_out == plain_.size()) {
+    stream_.next_out = reinterpret_cast<Bytef*>(output_buffer_.data());
+    stream_.avail_out = static_cast<uInt>(output_buffer_.size());
+    while (stream_.avail_out == output_buffer_.size()) {
       if (stream_.avail_in == 0) {
-        const std::string_view piece = packed_.read();
+        const std::string_view piece = compressed_source_.read();
         if (piece.empty() && status_ == Z_STREAM_END) break;
         stream_.next_in = reinterpret_cast<const Bytef*>(piece.data());
         stream_.avail_in = static_cast<uInt>(piece.size());
@@ -40,30 +41,30 @@ class Inflating final : public ISource {
         throw FormError(std::string{"the gzip data is "} + (status_ == Z_BUF_ERROR ? "cut short" : "damaged") +
                         "; copy or compress the file again");
     }
-    const std::size_t size = plain_.size() - stream_.avail_out;
-    if (size > allowance_)
+    const std::size_t size = output_buffer_.size() - stream_.avail_out;
+    if (size > allowed_output_bytes_)
       throw TooMuchInflated("the gzip data has a line far longer than any event; remove that line");
-    allowance_ -= size;
-    return {plain_.data(), size};
+    allowed_output_bytes_ -= size;
+    return {output_buffer_.data(), size};
   }
 
  private:
-  ISource& packed_;
-  std::size_t& allowance_;
+  ISource& compressed_source_;
+  std::size_t& allowed_output_bytes_;
   z_stream stream_{};
   int status_{Z_OK};
-  std::array<char, 16U << 10> plain_{};
+  std::array<char, 16U << 10> output_buffer_{};
 };
 
 }  // namespace
 
 std::unique_ptr<ISource> inflating(ISource& packed, Wrapper wrapper, std::size_t& allowance) {
-  return std::make_unique<Inflating>(packed, wrapper, allowance);
+  return std::make_unique<InflatingSource>(packed, wrapper, allowance);
 }
 
 std::optional<std::string> inflated(std::string_view packed, Wrapper wrapper, std::size_t most) {
   MemorySource bytes{packed};
-  Inflating source{bytes, wrapper, most};
+  InflatingSource source{bytes, wrapper, most};
   std::string plain;
   try {
     for (std::string_view piece = source.read(); !piece.empty(); piece = source.read()) plain += piece;

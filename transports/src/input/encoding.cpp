@@ -20,12 +20,12 @@ namespace {
 
 using namespace std::string_view_literals;
 
-struct Signature {
+struct FileSignature {
   std::string_view bytes;
   const char* meaning;
 };
 
-constexpr auto kEncodingMarks = std::to_array<Signature>({
+constexpr auto kEncodingMarks = std::to_array<FileSignature>({
     {kByteOrderMark, "UTF-8"},
     {"\xFF\xFE\0\0"sv, "UTF-32LE"},
     {"\0\0\xFE\xFF"sv, "UTF-32BE"},
@@ -33,7 +33,7 @@ constexpr auto kEncodingMarks = std::to_array<Signature>({
     {"\xFE\xFF", "UTF-16BE"},
 });
 
-constexpr auto kOtherFiles = std::to_array<Signature>({
+constexpr auto kOtherFiles = std::to_array<FileSignature>({
     {"PK\x03\x04", "a zip archive or a workbook (xlsx, ods); unpack it with unzip -p, or save the sheet as CSV UTF-8"},
     {"\xD0\xCF\x11\xE0", "an Excel workbook (xls); save the sheet as CSV UTF-8"},
     {"\xFD\x37zXZ", "compressed with xz; unpack it with xz -dc"},
@@ -51,7 +51,7 @@ constexpr auto kOtherFiles = std::to_array<Signature>({
 
 /// Returns the encoding that the first bytes reveal, or nullptr if they reveal none.
 const char* detected_encoding(Window& bytes) {
-  for (const Signature& mark : kEncodingMarks)
+  for (const FileSignature& mark : kEncodingMarks)
     if (bytes.holds(mark.bytes)) return mark.meaning;
   if (!bytes.has(7)) return nullptr;
   // JSON and column names begin with ASCII, so the zeros are as good as a mark (RFC 4627, 3).
@@ -76,9 +76,10 @@ Converter converter_from(const std::string& name) {
   return Converter{reinterpret_cast<std::intptr_t>(converter) == -1 ? nullptr : converter};
 }
 
-class Decoding final : public ISource {
+class Utf8ConvertingSource final : public ISource {
  public:
-  Decoding(Window& bytes, std::string name) : bytes_(bytes), name_(std::move(name)), converter_(converter_from(name_)) {
+  Utf8ConvertingSource(Window& bytes, std::string name)
+      : bytes_(bytes), name_(std::move(name)), converter_(converter_from(name_)) {
     if (!converter_) throw FormError("its encoding is none that iconv -l lists; save the file as UTF-8");
   }
 
@@ -115,13 +116,13 @@ bool is_encoding(const std::string& name) { return converter_from(name) != nullp
 
 std::unique_ptr<ISource> decoding(Window& bytes, const std::string& named) {
   if (named.empty() && bytes.holds("{\"")) return nullptr;  // nearly always
-  for (const Signature& file : kOtherFiles)
+  for (const FileSignature& file : kOtherFiles)
     if (bytes.holds(file.bytes)) throw FormError(std::string{"the input is "} + file.meaning);
   if (bytes.holds("\0ustar"sv, 256)) throw FormError("the input is a tar archive; unpack it with tar -xOf");
   const char* shown = detected_encoding(bytes);
   std::string name = shown != nullptr ? shown : named;
   if (name.empty() || folded(name) == "utf8") return nullptr;
-  return std::make_unique<Decoding>(bytes, std::move(name));
+  return std::make_unique<Utf8ConvertingSource>(bytes, std::move(name));
 }
 
 void require_utf8(std::string_view text, std::uint64_t line) {

@@ -31,7 +31,7 @@ bool is_cloudevent(const JsonFields& fields) {
 }
 
 /// Refuses an object like {"events":[…]}, rather than guess which array is meant and what the other keys say.
-void refuse_wrapper(const JsonFields& fields) {
+void refuse_wrapper_object(const JsonFields& fields) {
   for (const auto& [key, value] : fields)
     if (const EventColumn* column = column_named(key); column != nullptr && column->required) return;
   for (const auto& [key, value] : fields)
@@ -90,7 +90,7 @@ void scrape_aggregate(std::string_view text, NewEvent& event) {
   event.aggregate_id = slash == std::string::npos ? subject : subject.substr(slash + 1);
 }
 
-bool has_blank_end(std::string_view text) {
+bool starts_or_ends_with_space(std::string_view text) {
   constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
   return !text.empty() && (is_json_blank(text.front()) || is_json_blank(text.back()) ||
                            text.starts_with(kNoBreakSpace) || text.ends_with(kNoBreakSpace));
@@ -146,7 +146,7 @@ void EventReader::parse(Record& record, Item& item) {
     const JsonFields fields = json_fields(record.text, kKeysLookedAt);
     if (fields.empty()) throw;
     cloudevents_ = options_.format == Format::any && is_cloudevent(fields);
-    if (!cloudevents_) refuse_wrapper(fields);
+    if (!cloudevents_) refuse_wrapper_object(fields);
     item.event = cloudevents_ ? parse_cloudevent(record.text) : parse_event(respelled_object(fields, record.warnings));
   }
 }
@@ -154,7 +154,7 @@ void EventReader::parse(Record& record, Item& item) {
 void EventReader::inspect(Item& item, Warnings& warnings) const {
   const NewEvent& event = item.checked ? item.checked->get() : item.event;
   for (const FieldLimit& field : field_limits())
-    if (has_blank_end(field.get(event)) && field.column != "remark")
+    if (starts_or_ends_with_space(field.get(event)) && field.column != "remark")
       warnings.push_back(std::string{field.column} +
                          " begins or ends with a blank, which is kept and makes it another one");
   const std::string& payload = event.event_payload;

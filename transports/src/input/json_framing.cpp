@@ -19,36 +19,37 @@ constexpr std::string_view kJsonBlanks = " \t\r\n";
 class JsonFraming final : public IFraming {
  public:
   JsonFraming(Window& text, const ReadOptions& options)
-      : text_(text), options_(options), limit_(options.max_record + 1) {}
+      : text_(text), options_(options), max_record_bytes_(options.max_record + 1) {}
 
   std::optional<Record> next() override {
     while (pass_separators()) {
       const char first = text_.peek(0);
-      if (array_ && first == ']') {
-        array_.reset();
+      if (open_array_ && first == ']') {
+        open_array_.reset();
         text_.drop(1);
-      } else if (array_) {
-        return element({text_.line(), ++array_->element});
+      } else if (open_array_) {
+        return element({text_.line(), ++open_array_->element});
       } else if (first == '[' && is_array()) {
-        array_ = Place{text_.line()};
-        ++parts_;
+        open_array_ = Place{text_.line()};
+        ++top_level_items_;
         text_.drop(1);
       } else if (text_.holds(kCodeFence)) {
-        text_.drop(text_.find("{[\n\r", 0, limit_));
+        text_.drop(text_.find("{[\n\r", 0, max_record_bytes_));
       } else {
-        ++parts_;
+        ++top_level_items_;
         return first == '{' ? object() : stray_line();
       }
     }
-    if (array_) no_end(array_->line);
+    if (open_array_) no_end(open_array_->line);
     // Among lines of JSON such a line is one bad line; anywhere else it may be a piece of an event.
-    if (stray_line_ > 0 && !has_lines_ && parts_ > 1) throw FormError(stray_line_, stray_cause_);
+    if (first_non_json_line_ > 0 && !has_one_line_object_ && top_level_items_ > 1)
+      throw FormError(first_non_json_line_, non_json_line_error_);
     return std::nullopt;
   }
 
  private:
   /// How far an object reaches.
-  struct Extent {
+  struct ObjectExtent {
     std::size_t end{0};
     std::size_t first_break{0};  ///< 0: it is on one line
     bool closed{false};
@@ -75,33 +76,33 @@ class JsonFraming final : public IFraming {
 
   bool is_array() {
     if (options_.live) return false;
-    if (!has_lines_) return options_.is_json || opens_array(text_);
-    return text_.peek(text_.skip(kJsonBlanks, 1, limit_)) == '{';
+    if (!has_one_line_object_) return options_.is_json || opens_array(text_);
+    return text_.peek(text_.skip(kJsonBlanks, 1, max_record_bytes_)) == '{';
   }
 
   /// Returns the position of the quote that closes the string, or of the place where the string breaks off.
   std::size_t end_of_string(std::size_t at) {
     while (true) {
-      at = text_.find("\"\\\n\r\x1E", at + 1, limit_);
-      if (at == limit_ || text_.peek(at) != '\\') return at;
+      at = text_.find("\"\\\n\r\x1E", at + 1, max_record_bytes_);
+      if (at == max_record_bytes_ || text_.peek(at) != '\\') return at;
       if (text_.peek(at + 1) == '"' || text_.peek(at + 1) == '\\') ++at;
     }
   }
 
   /// Returns whether an object may continue after a line break. `last` is the last non-blank character before it.
-  [[nodiscard]] bool may_go_on(char last, const Extent& extent) {
-    if (text_.offset() < searched_) return false;  // or each of many torn lines would search all the others
+  [[nodiscard]] bool may_continue_on_next_line(char last, const ObjectExtent& extent) {
+    if (text_.offset() < end_searched_until_) return false;  // or each of many torn lines would search all the others
     if (!options_.live || extent.first_break > 0) return true;
     if (text_.peek(extent.end) == '\r' && text_.peek(extent.end + 1) != '\n') return true;
     return last == '{' || last == '[' || last == ',';  // a torn line is reported without waiting for the next
   }
 
-  Extent measure_object() {
-    Extent extent;
+  ObjectExtent measure_object() {
+    ObjectExtent extent;
     std::string open = "{";
     char last = '{';
     std::size_t& at = extent.end;
-    for (at = 1; !open.empty() && at < limit_ && text_.has(at); ++at) {
+    for (at = 1; !open.empty() && at < max_record_bytes_ && text_.has(at); ++at) {
       const char c = text_.peek(at);
       if (c == '"') {
         at = end_of_string(at);
@@ -113,71 +114,71 @@ class JsonFraming final : public IFraming {
       } else if (c == '}' || c == ']') {
         open.pop_back();
       } else if (c == '\n' || c == '\r' || c == kRecordSeparator) {
-        if (c == kRecordSeparator || !may_go_on(last, extent)) break;
+        if (c == kRecordSeparator || !may_continue_on_next_line(last, extent)) break;
         if (extent.first_break == 0) extent.first_break = at;
       }
       if (!is_json_blank(c)) last = c;
     }
-    extent.closed = open.empty() && at < limit_;
+    extent.closed = open.empty() && at < max_record_bytes_;
     return extent;
   }
 
   /// Returns whether a record may end here. Any other text after an object means that a bracket closed it too early.
   bool is_boundary(std::size_t at) {
     constexpr std::string_view kBoundaries = "\n\r{[\x1E\x1A";
-    at = text_.skip(" \t,", at, limit_);
+    at = text_.skip(" \t,", at, max_record_bytes_);
     return !text_.has(at) || kBoundaries.find(text_.peek(at)) != std::string_view::npos ||
            text_.holds(kByteOrderMark, at);
   }
 
   /// Returns the line if it is one object. simdjson tells that in less time than measure_object().
-  std::optional<waybill::detail::CheckedJson> clean_line() {
-    if (text_.offset() < unclean_) return std::nullopt;
-    const std::size_t most = std::min(limit_, kPieceBytes);
+  std::optional<waybill::detail::CheckedJson> line_as_single_object() {
+    if (text_.offset() < invalid_lines_until_) return std::nullopt;
+    const std::size_t most = std::min(max_record_bytes_, kPieceBytes);
     const std::size_t end = text_.find(kRecordEnds, 0, most);
     if (end < most && text_.peek(end - 1) == '}')
       if (const auto json = waybill::detail::CheckedJson::of(text_.text().substr(0, end))) return json;
-    unclean_ = text_.offset() + end;
+    invalid_lines_until_ = text_.offset() + end;
     return std::nullopt;
   }
 
   Record object() {
     const Place place{text_.line()};
-    if (const auto json = clean_line()) {
-      has_lines_ = true;
+    if (const auto json = line_as_single_object()) {
+      has_one_line_object_ = true;
       return {.place = place, .text = text_.drop(json->text().size()), .json = json};
     }
-    const Extent extent = measure_object();
+    const ObjectExtent extent = measure_object();
     if (extent.closed && is_boundary(extent.end)) {
-      has_lines_ = has_lines_ || extent.first_break == 0;
+      has_one_line_object_ = has_one_line_object_ || extent.first_break == 0;
       return {place, text_.drop(extent.end), true};
     }
-    if (!options_.live && !has_lines_ && extent.first_break > 0 &&
-        text_.peek(text_.skip(kJsonBlanks, extent.first_break, limit_)) == '"') {
-      const std::size_t end = text_.find(kRecordEnds, extent.end, limit_);
-      const auto fault = end == limit_ ? std::nullopt : json_fault(text_.text().substr(0, end));
+    if (!options_.live && !has_one_line_object_ && extent.first_break > 0 &&
+        text_.peek(text_.skip(kJsonBlanks, extent.first_break, max_record_bytes_)) == '"') {
+      const std::size_t end = text_.find(kRecordEnds, extent.end, max_record_bytes_);
+      const auto fault = end == max_record_bytes_ ? std::nullopt : json_fault(text_.text().substr(0, end));
       throw FormError(place.line, "the object that begins here is " + fault.value_or(too_long()));
     }
-    searched_ = std::max(searched_, text_.offset() + extent.end);
-    has_lines_ = true;
+    end_searched_until_ = std::max(end_searched_until_, text_.offset() + extent.end);
+    has_one_line_object_ = true;
     return rest_of_line();
   }
 
   Record rest_of_line() {
     Record record{{text_.line()}};
-    record.text = text_.drop(text_.find(kRecordEnds, 0, limit_));
+    record.text = text_.drop(text_.find(kRecordEnds, 0, max_record_bytes_));
     if (!options_.live) require_same_encoding(record.text, record.place.line);
-    if (record.text.size() < limit_) return record;
+    if (record.text.size() < max_record_bytes_) return record;
     while (const std::size_t more = text_.find(kRecordEnds, 0, kPieceBytes)) text_.drop(more);
     return {record.place, {}, false, too_long()};
   }
 
   Record stray_line() {
     Record record = rest_of_line();
-    if (options_.live || stray_line_ > 0) return record;
-    stray_line_ = record.place.line;
-    stray_cause_ = record.fault.empty() ? json_fault(record.text).value_or("not a JSON object") : record.fault;
-    stray_cause_ += "; events are JSON objects, or rows of CSV under a header that names their columns";
+    if (options_.live || first_non_json_line_ > 0) return record;
+    first_non_json_line_ = record.place.line;
+    non_json_line_error_ = record.fault.empty() ? json_fault(record.text).value_or("not a JSON object") : record.fault;
+    non_json_line_error_ += "; events are JSON objects, or rows of CSV under a header that names their columns";
     return record;
   }
 
@@ -187,9 +188,9 @@ class JsonFraming final : public IFraming {
     std::size_t depth = 0;
     std::size_t at = 0;
     for (bool in_string = false, closed = false; !closed; ++at) {
-      if (in_string) at = std::max(at, text_.find("\"\\", at, limit_));
+      if (in_string) at = std::max(at, text_.find("\"\\", at, max_record_bytes_));
       if (!text_.has(at)) no_end(place.line);
-      if (at >= limit_) at -= text_.drop(at).size();
+      if (at >= max_record_bytes_) at -= text_.drop(at).size();
       const char c = text_.peek(at);
       if (c == '"') {
         in_string = !in_string;
@@ -209,19 +210,20 @@ class JsonFraming final : public IFraming {
       }
     }
     const std::string_view text = text_.drop(at);
-    return text_.offset() - begin < limit_ ? Record{place, text, true} : Record{place, {}, false, too_long()};
+    return text_.offset() - begin < max_record_bytes_ ? Record{place, text, true}
+                                                      : Record{place, {}, false, too_long()};
   }
 
   Window& text_;
   const ReadOptions& options_;
-  std::size_t limit_;            ///< A record of this many bytes is too long.
-  std::optional<Place> array_;   ///< The array that is open, with the index of its last element.
-  std::uint64_t parts_{0};       ///< The objects, arrays and other lines seen so far.
-  bool has_lines_{false};        ///< An object outside an array has fitted on one line.
-  std::uint64_t searched_{0};    ///< Up to this offset, the end of an object was sought in vain.
-  std::uint64_t unclean_{0};     ///< Up to this offset, clean_line() has found no valid line.
-  std::uint64_t stray_line_{0};  ///< The first line that is neither an object nor an array.
-  std::string stray_cause_;
+  std::size_t max_record_bytes_;          ///< A record of this many bytes is too long.
+  std::optional<Place> open_array_;       ///< The array that is open, with the index of its last element.
+  std::uint64_t top_level_items_{0};      ///< The objects, arrays and other lines seen so far.
+  bool has_one_line_object_{false};       ///< An object outside an array has fitted on one line.
+  std::uint64_t end_searched_until_{0};   ///< Up to this offset, the end of an object was sought in vain.
+  std::uint64_t invalid_lines_until_{0};  ///< Up to this offset, line_as_single_object() has found no valid line.
+  std::uint64_t first_non_json_line_{0};  ///< The first line that is neither an object nor an array.
+  std::string non_json_line_error_;
 };
 
 }  // namespace

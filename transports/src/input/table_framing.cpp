@@ -58,7 +58,7 @@ Heading column_heading(const std::string& name) {
 }
 
 /// Recognizes a line without data: an empty one, the rule of a drawn table, or a preamble such as `sep=,`.
-bool is_filler(std::string_view line) {
+bool is_line_without_data(std::string_view line) {
   return line.find_first_not_of(" \t,;|\"-+:\x1A") == std::string_view::npos || line.starts_with(kCodeFence) ||
          (line.starts_with("sep=") && line.size() == 5) || line.starts_with("#TYPE ");
 }
@@ -68,7 +68,7 @@ bool opens_json(std::string_view cell) { return cell.starts_with('{') || cell.st
 class TableFraming final : public IFraming {
  public:
   TableFraming(Window& text, const ReadOptions& options, char separator)
-      : text_(text), limit_(options.max_record), separator_(separator), backslash_(options.backslash) {
+      : text_(text), max_record_bytes_(options.max_record), separator_(separator), backslash_(options.backslash) {
     if (separator == ',' || separator == ';') quotes_ = Quotes::enclose;
     if (separator != '\t' && backslash_ == Backslash::unknown) backslash_ = Backslash::text;
   }
@@ -77,7 +77,7 @@ class TableFraming final : public IFraming {
     while (text_.has(0)) {
       if (text_.holds(kByteOrderMark)) text_.drop(kByteOrderMark.size());
       line_ = text_.line();
-      if (const std::string_view line = line_at(0); is_filler(line)) {
+      if (const std::string_view line = line_at(0); is_line_without_data(line)) {
         text_.drop(line.size() + 1);
         continue;
       }
@@ -90,17 +90,17 @@ class TableFraming final : public IFraming {
 
  private:
   std::string_view line_at(std::size_t at) {
-    const std::size_t end = text_.find("\r\n", at, limit_);
-    if (end == limit_)
-      throw FormError(line_,
-                      "the row is longer than " + std::to_string(limit_) + " bytes; shorten it, or close its quotes");
+    const std::size_t end = text_.find("\r\n", at, max_record_bytes_);
+    if (end == max_record_bytes_)
+      throw FormError(line_, "the row is longer than " + std::to_string(max_record_bytes_) +
+                                 " bytes; shorten it, or close its quotes");
     const std::string_view line = text_.text().substr(at, end - at);
     require_utf8(line, line_);
     return line;
   }
 
   /// Spreadsheets quote tab-separated cells and databases do not: a cell of JSON shows which has written the file.
-  void learn_quotes(std::string_view line) {
+  void detect_quoting(std::string_view line) {
     const Cells cells = cells_of(line, separator_, Quotes::are_text);
     for (std::size_t at = 0; at < std::min(cells.size(), headings_.size()) && !quotes_; ++at) {
       const std::string& cell = cells[at];
@@ -117,7 +117,7 @@ class TableFraming final : public IFraming {
   }
 
   void read_row() {
-    if (!quotes_) learn_quotes(line_at(0));
+    if (!quotes_) detect_quoting(line_at(0));
     RowParser parser{separator_, quotes_.value_or(Quotes::enclose)};
     std::size_t at = 0;
     for (auto state = RowParser::State::open; state != RowParser::State::complete; ++at) {
@@ -133,7 +133,7 @@ class TableFraming final : public IFraming {
     row_ = text_.drop(at);
   }
 
-  [[nodiscard]] bool is_padded() const {
+  [[nodiscard]] bool is_row_padded_with_spaces() const {
     auto blanks = std::count(row_.begin(), row_.end(), ' ');
     for (const std::string& cell : cells_) blanks -= std::count(cell.begin(), cell.end(), ' ');
     return blanks > 0;
@@ -151,7 +151,7 @@ class TableFraming final : public IFraming {
       if (!heading.key.empty() && !keys.insert(heading.key).second)
         throw FormError(line_, "the header has the column " + shown_name(heading.key) + " twice; remove one");
     }
-    padded_header_ = is_padded();
+    padded_header_ = is_row_padded_with_spaces();
     if (!of_cloudevents) check_columns(keys);
   }
 
@@ -183,7 +183,7 @@ class TableFraming final : public IFraming {
   }
 
   /// Infers from this row what a backslash means, or returns `unknown` if it has none. Throws if both readings fit.
-  [[nodiscard]] Backslash learn_backslash() const {
+  [[nodiscard]] Backslash detect_backslash_meaning() const {
     if (quotes_ == Quotes::enclose) return Backslash::text;
     if (row_.find('\\') == std::string_view::npos) return Backslash::unknown;
     for (std::size_t at = 0; at < std::min(cells_.size(), headings_.size()); ++at) {
@@ -209,9 +209,9 @@ class TableFraming final : public IFraming {
 
   void add_json(const Heading& heading, const std::string& cell, Record& record) {
     const auto fault = json_fault(cell);
-    if (!fault) return add_member(object_, heading.key, cell);
+    if (!fault) return add_member(row_json_, heading.key, cell);
     // The rows whose JSON happens to need no quotes would be stored, and the others not.
-    if ((opens_json(cell) && has_surplus()) || cell.starts_with("{\\\""))
+    if ((opens_json(cell) && has_cells_beyond_header()) || cell.starts_with("{\\\""))
       throw FormError(line_, heading.key + " is not quoted as CSV; put the cell in quotes and double the quotes in it");
     record.fault = heading.key + " is " + *fault;
     if (!opens_json(cell)) record.fault += R"(; the cell must hold JSON, such as {"text":"..."})";
@@ -224,7 +224,7 @@ class TableFraming final : public IFraming {
                                  (cell.find_first_of("/.-") <= 2 ? " has day and month in the order of some region"
                                                                  : " is a spreadsheet's count of days") +
                                  "; write times as 2026-11-30 17:38:00Z");
-    add_member(object_, heading.key, respelled(heading.kind, json_string(*time), record.warnings));
+    add_member(row_json_, heading.key, respelled(heading.kind, json_string(*time), record.warnings));
   }
 
   void add_cell(const Heading& heading, const std::string& cell, Record& record) {
@@ -234,10 +234,10 @@ class TableFraming final : public IFraming {
       record.warnings.push_back(heading.key +
                                 " looks like a number that a spreadsheet has changed, and is kept as "
                                 "written; format the column as text");
-    add_member(object_, heading.key, respelled(heading.kind, json_string(cell), record.warnings));
+    add_member(row_json_, heading.key, respelled(heading.kind, json_string(cell), record.warnings));
   }
 
-  [[nodiscard]] bool has_surplus() const {
+  [[nodiscard]] bool has_cells_beyond_header() const {
     for (std::size_t at = headings_.size(); at < cells_.size(); ++at)
       if (!cells_[at].empty()) return true;
     return false;
@@ -245,25 +245,26 @@ class TableFraming final : public IFraming {
 
   Record record() {
     Record record{{line_}};
-    if (backslash_ == Backslash::unknown) backslash_ = learn_backslash();
+    if (backslash_ == Backslash::unknown) backslash_ = detect_backslash_meaning();
     record.warnings = std::exchange(warnings_, {});
-    if (!padded_header_ && is_padded())
+    if (!padded_header_ && is_row_padded_with_spaces())
       record.warnings.emplace_back("blanks around a cell are dropped; quotes keep them");
     if (cells_.size() < headings_.size())
       record.warnings.emplace_back("the row is shorter than the header; the rest counts as empty");
-    object_ = "{}";
+    row_json_ = "{}";
     for (std::size_t at = 0; at < std::min(cells_.size(), headings_.size()); ++at) {
       const std::string& cell = cells_[at];
       if (headings_[at].key.empty() || is_null(headings_[at], cell)) continue;
       add_cell(headings_[at], backslash_ == Backslash::escape ? unescaped(cell).value_or(cell) : cell, record);
     }
-    if (has_surplus()) record.fault = "more cells than the header has; put a cell that holds the separator in quotes";
-    record.text = object_;
+    if (has_cells_beyond_header())
+      record.fault = "more cells than the header has; put a cell that holds the separator in quotes";
+    record.text = row_json_;
     return record;
   }
 
   Window& text_;
-  std::size_t limit_;
+  std::size_t max_record_bytes_;
   char separator_;
   Backslash backslash_;
   std::optional<Quotes> quotes_;  ///< nullopt: no row has shown it yet
@@ -275,7 +276,7 @@ class TableFraming final : public IFraming {
   std::uint64_t line_{0};
   std::string_view row_;
   Cells cells_;
-  std::string object_;
+  std::string row_json_;
 };
 
 }  // namespace

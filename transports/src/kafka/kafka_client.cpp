@@ -136,12 +136,13 @@ void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf
                                                   api_.rd_kafka_error_destroy})
       throw TransportError("librdkafka can't start its thread for tokens");
   // "All brokers are down" is no reason to give up: it is said before a host's second address is tried.
-  while (!time.over() && !(refused_ && all_down_)) {
+  while (!time.over() && !(is_login_or_tls_refused_ && were_all_brokers_down_)) {
     if (char* cluster = api_.rd_kafka_clusterid(handle_, std::min(50, whole_milliseconds(time.left()))))
       return api_.rd_kafka_mem_free(handle_, cluster);
     api_.rd_kafka_poll(handle_, 0);
   }
-  throw TransportError(trouble_.empty() ? "no answer within " + format_duration(settings_.connect_timeout) : trouble_);
+  throw TransportError(last_connection_error_.empty() ? "no answer within " + format_duration(settings_.connect_timeout)
+                                                      : last_connection_error_);
 }
 
 KafkaClient::Metadata KafkaClient::metadata(rd_kafka_topic_t* topic) {
@@ -151,7 +152,7 @@ KafkaClient::Metadata KafkaClient::metadata(rd_kafka_topic_t* topic) {
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return {answer, api_.rd_kafka_metadata_destroy};
     // A broker closes a connection whose token has expired, and the next one works.
     if (code != RD_KAFKA_RESP_ERR__TRANSPORT || time.over())
-      throw TransportError(trouble_.empty() ? api_.rd_kafka_err2str(code) : trouble_);
+      throw TransportError(last_connection_error_.empty() ? api_.rd_kafka_err2str(code) : last_connection_error_);
   }
 }
 
@@ -199,8 +200,9 @@ Message KafkaClient::content_of(const rd_kafka_message_t& record) const {
 
 void KafkaClient::require_alive() const {
   // The library reconnects by itself, with the password that it was created with.
-  if (refused_ && settings_.options.given("password_command")) throw TransportError(trouble_);
-  if (refused_ &&
+  if (is_login_or_tls_refused_ && settings_.options.given("password_command"))
+    throw TransportError(last_connection_error_);
+  if (is_login_or_tls_refused_ &&
       detail::current_password(settings_.options.text("password_file"), settings_.password) != settings_.password)
     throw TransportError("a login was refused, and password_file has changed");
   KafkaErrorText error{};
@@ -211,15 +213,16 @@ void KafkaClient::require_alive() const {
 void KafkaClient::on_error(rd_kafka_t* /*handle*/, int code, const char* reason, void* opaque) {
   auto& self = *static_cast<KafkaClient*>(opaque);
   if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
-    self.all_down_ = true;
+    self.were_all_brokers_down_ = true;
     return;
   }
-  self.refused_ = code == RD_KAFKA_RESP_ERR__AUTHENTICATION || code == RD_KAFKA_RESP_ERR__SSL;
+  self.is_login_or_tls_refused_ = code == RD_KAFKA_RESP_ERR__AUTHENTICATION || code == RD_KAFKA_RESP_ERR__SSL;
   // Without "(after 3ms in state CONNECT)" the same trouble has the same text.
   const std::string_view text{reason};
-  self.trouble_ = text.substr(0, text.rfind(" (after "));
+  self.last_connection_error_ = text.substr(0, text.rfind(" (after "));
   if (text.find("mechanism SCRAM") != std::string_view::npos && self.api_.rd_kafka_version() < kFirstWithSoundScram)
-    self.trouble_ += " (Kafka 4 also refuses the right password if librdkafka is older than 2.6.1, as this one is)";
+    self.last_connection_error_ +=
+        " (Kafka 4 also refuses the right password if librdkafka is older than 2.6.1, as this one is)";
 }
 
 }  // namespace waybill::brokers

@@ -48,8 +48,8 @@ class KafkaClient {
   const KafkaApi& api_{rdkafka()};
   const Settings& settings_;
   rd_kafka_t* handle_{nullptr};
-  std::string trouble_;   ///< The last error that a connection had.
-  bool all_down_{false};  ///< All brokers were down at some time since it was reset.
+  std::string last_connection_error_;  ///< The last error that a connection had.
+  bool were_all_brokers_down_{false};  ///< All brokers were down at some time since it was reset.
 
  private:
   void create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
@@ -57,7 +57,7 @@ class KafkaClient {
   static void on_token_due(rd_kafka_t* handle, const char* config, void* opaque);
   static void on_error(rd_kafka_t* handle, int code, const char* reason, void* opaque);
 
-  bool refused_{false};  ///< The login or the TLS handshake was refused.
+  bool is_login_or_tls_refused_{false};  ///< The login or the TLS handshake was refused.
   std::optional<BearerToken> first_token_;
 };
 

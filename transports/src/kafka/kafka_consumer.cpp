@@ -44,9 +44,9 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     for (std::string name; std::getline(names, name, ',');) {
       subscription.add({name, RD_KAFKA_PARTITION_UA}, RD_KAFKA_OFFSET_INVALID);
       if (name.starts_with('^'))
-        by_pattern_ = true;
+        subscribes_by_pattern_ = true;
       else if (auto topic = topic_named(name))
-        listed_.emplace(name, std::move(topic));
+        listed_topics_.emplace(name, std::move(topic));
     }
     if (const auto code = api_.rd_kafka_subscribe(handle_, subscription.get()))
       throw TransportError("can't subscribe to '" + settings.path + "': " + api_.rd_kafka_err2str(code));
@@ -65,48 +65,49 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   std::vector<Message> receive(Duration wait) override {
-    taken_.clear();
+    received_positions_.clear();
     commit();  // The commit makes up for a commit that was put off because of a loss.
     // When all brokers are down the library tries for ever, and says nothing.
-    if (std::exchange(all_down_, false) || next_refresh_.over()) refresh_metadata();
-    if (assigned_ && must_begin()) begin();
+    if (std::exchange(were_all_brokers_down_, false) || next_refresh_.over()) refresh_metadata();
+    if (assigned_ && must_restart_fetching()) begin();
     std::vector<Message> messages = poll(wait);
     require_alive();
     if (!messages.empty()) check_offsets();
     // Drop messages that may be of a recreated topic, or another member's by now. The others are fetched again.
-    if (!fetching_) {
+    if (!is_fetching_) {
       messages.clear();
-      taken_.clear();
+      received_positions_.clear();
     }
     if (losses_.empty()) commit();  // After a commit, losses could not be found again.
     watch_progress();
     return messages;
   }
 
-  void acknowledge() override { acknowledge_first(taken_.size()); }
+  void acknowledge() override { acknowledge_first(received_positions_.size()); }
 
   void acknowledge_first(std::size_t count) override {
-    taken_.resize(std::min(count, taken_.size()));
-    for (auto& [name, place] : std::exchange(taken_, {}))
+    received_positions_.resize(std::min(count, received_positions_.size()));
+    for (auto& [name, place] : std::exchange(received_positions_, {}))
       if (const auto found = readers_.find(name); found != readers_.end())
         found->second.advance(std::move(place));
       else
-        places_[name.first][name.second] = std::move(place);
-    if (checked_.over()) check_offsets();
+        partition_positions_[name.first][name.second] = std::move(place);
+    if (next_offset_check_.over()) check_offsets();
     commit();
   }
 
   /// A member that does not poll loses its partitions, and holds up the others when they are handed out anew.
   void keep_alive() override {
-    if (std::exchange(fetching_, false)) assign(PartitionList{}.get());
+    if (std::exchange(is_fetching_, false)) assign(PartitionList{}.get());
     while (next_record(Duration{0})) {
     }
     expect_progress();
   }
 
   [[nodiscard]] bool ready() const override {
-    if (!assigned_) return nothing_to_join();
-    return !must_begin() && std::none_of(readers_.begin(), readers_.end(), [&](auto& one) { return is_awaited(one); });
+    if (!assigned_) return are_all_topics_missing();
+    return !must_restart_fetching() &&
+           std::none_of(readers_.begin(), readers_.end(), [&](auto& one) { return expects_more_records(one); });
   }
 
   [[nodiscard]] std::string trouble() const override {
@@ -116,12 +117,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     std::string last_topic;  // one partition speaks for its topic
     for (const auto& one : readers_) {
       const std::string& topic = one.first.first;
-      const bool late = report_deadline_.over() && is_awaited(one);
+      const bool late = report_deadline_.over() && expects_more_records(one);
       if (topic == last_topic || topic_errors_.contains(topic) || (one.second.trouble.empty() && !late)) continue;
-      add(one.second.name() + ": " + (late ? silence() : one.second.trouble));
+      add(one.second.name() + ": " + (late ? leader_timeout_text() : one.second.trouble));
       last_topic = topic;
     }
-    if (!assigned_ && report_deadline_.over() && !nothing_to_join())
+    if (!assigned_ && report_deadline_.over() && !are_all_topics_missing())
       add("group '" + group_ + "' has handed out no partitions within " + format_duration(timeout_) +
           ": it waits for another member, or has no coordinator");
     return text;
@@ -130,7 +131,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   /// Counts offsets up to the end that the last fetch has named. That lies beyond the end that a partition reports
   /// while a transaction is open, which holds back all later records, those of other producers too.
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
-    if (!assigned_ || !unplaced_.empty()) return std::nullopt;
+    if (!assigned_ || !partitions_without_reader_.empty()) return std::nullopt;
     std::uint64_t waiting = 0;
     for (const auto& [name, reader] : readers_) {
       if (reader.place().next == LogPlace::kOldest) continue;
@@ -139,11 +140,11 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &oldest, &end);
       if (end > reader.place().next) waiting += static_cast<std::uint64_t>(end - reader.place().next);
     }
-    return waiting - std::min<std::uint64_t>(waiting, taken_.size());
+    return waiting - std::min<std::uint64_t>(waiting, received_positions_.size());
   }
 
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
-  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(places_, group_); }
+  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(partition_positions_, group_); }
 
  private:
   using Readers = std::map<PartitionName, PartitionReader>;
@@ -164,19 +165,20 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     topic_errors_.clear();
     for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
       if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        if (!listed_.contains(topic.topic)) continue;
+        if (!listed_topics_.contains(topic.topic)) continue;
         topic_errors_[topic.topic] = api_.rd_kafka_err2str(topic.err);
-        places_[topic.topic];  // all that it will hold is written after the first contact
+        partition_positions_[topic.topic];  // all that it will hold is written after the first contact
       }
       for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
         partitions_[{topic.topic, partition.id}] = partition.leader >= 0;
-        if (partition.leader < 0 && (listed_.contains(topic.topic) || places_.contains(topic.topic)))
+        if (partition.leader < 0 &&
+            (listed_topics_.contains(topic.topic) || partition_positions_.contains(topic.topic)))
           topic_errors_.try_emplace(topic.topic, "partition " + std::to_string(partition.id) + " has no leader");
       }
     }
     check_offsets();
     for (const auto& [name, reader] : readers_)
-      if (reader.state() == State::failed) fetching_ = false;
+      if (reader.state() == State::failed) is_fetching_ = false;
     next_refresh_ = Countdown{kMetadataInterval};
   }
 
@@ -186,15 +188,17 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   /// The library joins the group only when one of the topics is there.
-  [[nodiscard]] bool nothing_to_join() const { return !by_pattern_ && !topic_errors_.empty() && partitions_.empty(); }
+  [[nodiscard]] bool are_all_topics_missing() const {
+    return !subscribes_by_pattern_ && !topic_errors_.empty() && partitions_.empty();
+  }
 
-  [[nodiscard]] bool is_awaited(const Readers::value_type& one) const {
+  [[nodiscard]] bool expects_more_records(const Readers::value_type& one) const {
     return !one.second.at_end && one.second.trouble.empty() && has_leader(one.first);
   }
 
-  [[nodiscard]] bool must_begin() const {
-    return !fetching_ || std::any_of(readers_.begin(), readers_.end(),
-                                     [](const auto& one) { return one.second.state() == State::stopped; });
+  [[nodiscard]] bool must_restart_fetching() const {
+    return !is_fetching_ || std::any_of(readers_.begin(), readers_.end(),
+                                        [](const auto& one) { return one.second.state() == State::stopped; });
   }
 
   /// librdkafka aborts when an assignment stops a partition that the one before is still stopping. Its main thread
@@ -211,7 +215,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// Starts all partitions together, because with the eager protocol the library can't restart a single one.
   void begin() {
-    if (!unplaced_.empty()) find_places();
+    if (!partitions_without_reader_.empty()) find_start_positions();
     PartitionList assignment;
     for (auto& [name, reader] : readers_) {
       const std::int64_t offset = reader.begin();
@@ -219,16 +223,16 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     }
     if (const auto code = assign(assignment.get()))
       throw TransportError(std::string{"can't begin to fetch: "} + api_.rd_kafka_err2str(code));
-    fetching_ = true;
+    is_fetching_ = true;
     expect_progress();
   }
 
   /// Finds the start positions of newly assigned partitions. It records those of other members' partitions too, since
   /// this member may be given them after the group's offsets have expired.
-  void find_places() {
+  void find_start_positions() {
     refresh_metadata();
     std::map<std::string, std::vector<PartitionName>> topics;
-    for (const PartitionName& name : unplaced_) {
+    for (const PartitionName& name : partitions_without_reader_) {
       partitions_.try_emplace(name, true);
       topics[name.first];
     }
@@ -239,24 +243,26 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     PartitionPlaces committed = offsets_.committed(all);
     const bool first_contact = !std::exchange(has_had_contact_, true);
     for (const auto& [topic, names] : topics) {
-      const bool known = places_.contains(topic);
+      const bool known = partition_positions_.contains(topic);
       const bool is_new = std::none_of(names.begin(), names.end(), [&](auto& one) { return committed.contains(one); });
       if (!known && is_new)
-        commit_initial_offsets(names, from_latest_ && (first_contact || listed_.contains(topic)), committed);
+        commit_initial_offsets(names, from_latest_ && (first_contact || listed_topics_.contains(topic)), committed);
       // A partition that was added since has begun at zero.
-      for (const auto& [same, number] : names) places_[topic].try_emplace(number, known ? LogPlace{0} : LogPlace{});
+      for (const auto& [same, number] : names)
+        partition_positions_[topic].try_emplace(number, known ? LogPlace{0} : LogPlace{});
     }
-    for (const auto& [name, place] : committed) places_[name.first][name.second] = place;
-    for (const PartitionName& name : std::exchange(unplaced_, {}))
-      readers_.try_emplace(name, name.first, name.second, places_[name.first][name.second], committed.contains(name));
+    for (const auto& [name, place] : committed) partition_positions_[name.first][name.second] = place;
+    for (const PartitionName& name : std::exchange(partitions_without_reader_, {}))
+      readers_.try_emplace(name, name.first, name.second, partition_positions_[name.first][name.second],
+                           committed.contains(name));
   }
 
   /// Commits the group's first offsets in a topic, whether a message comes or not.
   void commit_initial_offsets(std::vector<PartitionName> names, bool at_ends, PartitionPlaces& committed) {
     std::erase_if(names, [&](const PartitionName& name) { return !has_leader(name); });
-    const PartitionPlaces edges = offsets_.edges(names, at_ends);
+    const PartitionPlaces edges = offsets_.start_or_end_positions(names, at_ends);
     for (const PartitionName& name : offsets_.commit(edges)) committed[name] = edges.at(name);
-    for (const auto& [name, place] : edges) places_[name.first][name.second] = place;
+    for (const auto& [name, place] : edges) partition_positions_[name.first][name.second] = place;
   }
 
   [[nodiscard]] KafkaOwned<rd_kafka_message_t> next_record(Duration wait) {
@@ -273,7 +279,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
         continue;
       }
       const auto found = readers_.find({api_.rd_kafka_topic_name(record->rkt), record->partition});
-      if (found == readers_.end() || !fetching_ || !found->second.listens()) continue;
+      if (found == readers_.end() || !is_fetching_ || !found->second.is_starting_or_reading()) continue;
       if (auto message = take(*found, *record)) {
         bytes += record->len;
         messages.push_back(std::move(*message));
@@ -316,22 +322,23 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (reader.state() != State::reading || record.offset < reader.place().next) return std::nullopt;
     reader.trouble.clear();
     if (is_end) {
-      pass_markers(one, record.offset);
+      skip_transaction_markers(one, record.offset);
       return std::nullopt;
     }
-    taken_.emplace_back(name, LogPlace{record.offset + 1, Landmark{record.offset, message.position}});
+    received_positions_.emplace_back(name, LogPlace{record.offset + 1, Landmark{record.offset, message.position}});
     return message;
   }
 
   [[nodiscard]] std::optional<std::int64_t> log_start(const PartitionName& name) const {
-    const PartitionPlaces starts = offsets_.edges({name}, false);
+    const PartitionPlaces starts = offsets_.start_or_end_positions({name}, false);
     return starts.empty() ? std::nullopt : std::optional(starts.begin()->second.next);
   }
 
   /// The markers of transactions have offsets too. Left unread, they would count as lost when they are removed.
-  void pass_markers(Readers::value_type& one, std::int64_t end) {
-    const auto last = std::find_if(taken_.rbegin(), taken_.rend(), [&](auto& each) { return each.first == one.first; });
-    if (last != taken_.rend())
+  void skip_transaction_markers(Readers::value_type& one, std::int64_t end) {
+    const auto last = std::find_if(received_positions_.rbegin(), received_positions_.rend(),
+                                   [&](auto& each) { return each.first == one.first; });
+    if (last != received_positions_.rend())
       last->second.next = std::max(last->second.next, end);
     else if (end > one.second.place().next)
       one.second.advance({end, one.second.place().landmark});
@@ -345,7 +352,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// Kafka deletes a group's offsets with their topic. The library would go on in a new one at the old offset.
   void check_offsets() {
-    checked_ = Countdown{kTooShortForNewTopic};
+    next_offset_check_ = Countdown{kTooShortForNewTopic};
     std::vector<PartitionName> names;
     for (const auto& [name, reader] : readers_)
       if (reader.committed()) names.push_back(name);
@@ -353,14 +360,14 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     for (const PartitionName& name : names) {
       if (committed.contains(name)) continue;
       readers_.at(name).note_offset_gone();
-      fetching_ = false;
+      is_fetching_ = false;
     }
   }
 
   void commit() {
     PartitionPlaces to_commit;
     for (auto& [name, reader] : readers_) {
-      places_[name.first][name.second] = reader.place();
+      partition_positions_[name.first][name.second] = reader.place();
       if (reader.take_needs_commit() && reader.place().next != LogPlace::kOldest)
         to_commit.emplace(name, reader.place());
     }
@@ -383,10 +390,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (!assigned_ && partitions_.empty()) throw TransportError("no topic matches '" + settings_.path + "'");
     if (!assigned_) (void)offsets_.committed({partitions_.begin()->first});
     for (auto& one : readers_)
-      if (is_awaited(one)) one.second.trouble = silence();
+      if (expects_more_records(one)) one.second.trouble = leader_timeout_text();
   }
 
-  [[nodiscard]] std::string silence() const { return "its leader does not answer within " + format_duration(timeout_); }
+  [[nodiscard]] std::string leader_timeout_text() const {
+    return "its leader does not answer within " + format_duration(timeout_);
+  }
 
   [[nodiscard]] Message message_of(const rd_kafka_message_t& record) const {
     Message message = content_of(record);
@@ -403,37 +412,38 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));
     self.assigned_ = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
     self.assign(self.assigned_ ? PartitionList{}.get() : nullptr);
-    self.fetching_ = false;
+    self.is_fetching_ = false;
     self.readers_.clear();
-    self.unplaced_.clear();
+    self.partitions_without_reader_.clear();
     self.expect_progress();
     self.api_.rd_kafka_yield(handle);
     if (!self.assigned_) return;
     for (const auto& one : elements(partitions->elems, partitions->cnt))
-      self.unplaced_.emplace_back(one.topic, one.partition);
+      self.partitions_without_reader_.emplace_back(one.topic, one.partition);
   }
 
   const std::string& group_{settings_.options.text("group")};
   bool from_latest_{settings_.options.text("from") == "latest"};
   Duration timeout_{settings_.timeout};
   GroupOffsets offsets_;
-  LogPlaces places_{places_of(settings_.checkpoint, group_)};  ///< The list has missing topics too.
-  bool has_had_contact_{!places_.empty()};
+  LogPlaces partition_positions_{places_of(settings_.checkpoint, group_)};  ///< The list has missing topics too.
+  bool has_had_contact_{!partition_positions_.empty()};
 
   std::map<std::string, KafkaOwned<rd_kafka_topic_t>>
-      listed_;  ///< They are kept so that refresh_metadata() asks about them.
-  bool by_pattern_{false};
+      listed_topics_;  ///< They are kept so that refresh_metadata() asks about them.
+  bool subscribes_by_pattern_{false};
   std::map<PartitionName, bool> partitions_;         ///< The map says whether each has a leader.
   std::map<std::string, std::string> topic_errors_;  ///< The map says what is wrong with each topic.
   Countdown next_refresh_{Duration{0}};
 
   bool closing_{false};
   bool assigned_{false};
-  std::vector<PartitionName> unplaced_;  ///< These are assigned but have no reader yet.
+  std::vector<PartitionName> partitions_without_reader_;  ///< These are assigned but have no reader yet.
   Readers readers_;
-  bool fetching_{false};                                   ///< The library fetches from where the readers began.
-  std::vector<std::pair<PartitionName, LogPlace>> taken_;  ///< The list has the place after each message received.
-  Countdown checked_{Duration{0}};
+  bool is_fetching_{false};  ///< The library fetches from where the readers began.
+  std::vector<std::pair<PartitionName, LogPlace>>
+      received_positions_;  ///< The list has the place after each message received.
+  Countdown next_offset_check_{Duration{0}};
   // When this runs out without progress, trouble() reports the wait.
   Countdown report_deadline_{timeout_};
   // When this runs out too, watch_progress() ends the wait.

@@ -82,7 +82,7 @@ std::set<PartitionName> GroupOffsets::commit(const PartitionPlaces& places) cons
   return taken;
 }
 
-PartitionPlaces GroupOffsets::edges(const std::vector<PartitionName>& names, bool ends) const {
+PartitionPlaces GroupOffsets::start_or_end_positions(const std::vector<PartitionName>& names, bool ends) const {
   PartitionPlaces places;
   if (names.empty()) return places;
   const PartitionList list{names, ends ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING};

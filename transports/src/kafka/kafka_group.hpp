@@ -44,7 +44,7 @@ class GroupOffsets {
   /// Returns those that the group took. It takes none while it hands out its partitions anew.
   [[nodiscard]] std::set<PartitionName> commit(const PartitionPlaces& places) const;
   /// Returns where these partitions, which must have a leader, begin or end now.
-  [[nodiscard]] PartitionPlaces edges(const std::vector<PartitionName>& names, bool ends) const;
+  [[nodiscard]] PartitionPlaces start_or_end_positions(const std::vector<PartitionName>& names, bool ends) const;
 
  private:
   const KafkaApi& api_{rdkafka()};

@@ -83,7 +83,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     const std::string partitioner = property(conf.get(), "partitioner");
     if (partitioner.starts_with("consistent")) partition_of_ = api_.rd_kafka_msg_partitioner_consistent;
     if (partitioner.starts_with("fnv1a")) partition_of_ = api_.rd_kafka_msg_partitioner_fnv1a;
-    pipeline_ = settings_.options.boolean("pipeline") && property(conf.get(), "enable.gapless.guarantee") == "true";
+    is_pipelining_ =
+        settings_.options.boolean("pipeline") && property(conf.get(), "enable.gapless.guarantee") == "true";
     connect(RD_KAFKA_PRODUCER, std::move(conf));
   }
 
@@ -92,39 +93,39 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void send(std::size_t tag, const Message& message) override {
-    accepted_.reset();
+    last_accepted_tag_.reset();
     // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
     // minutes that a topic was missing or forbidden.
     TopicHealth& health = topics_[message.topic];
-    if (health.is_new || (!health.asked && !obstacle(health, message).empty())) {
-      if (hold() == Hold::quota) return held_.push_back({tag, &message});  // The broker would not answer.
+    if (health.is_new || (!health.asked && !why_unsendable(health, message).empty())) {
+      if (hold() == Hold::quota) return awaiting_topic_.push_back({tag, &message});  // The broker would not answer.
       look_up(message.topic, health);
     }
-    if (health.is_being_created()) return held_.push_back({tag, &message});
-    if (const std::string reason = obstacle(health, message); !reason.empty())
+    if (health.is_being_created()) return awaiting_topic_.push_back({tag, &message});
+    if (const std::string reason = why_unsendable(health, message); !reason.empty())
       return reports_.push_back({tag, health.takes_some() ? Receipt::Kind::no_partition : Receipt::Kind::no_topic,
                                  "topic '" + message.topic + "': " + reason});
     if (const auto code = produce(tag, message)) return refuse(tag, code, message.topic);
-    accepted_ = tag;
+    last_accepted_tag_ = tag;
   }
 
   [[nodiscard]] bool keeps_order_behind(const Message& sent) const override {
-    if (accepted_ && pipeline_) followed_.insert(*accepted_);
-    return accepted_ && !known_keys_.empty() && !keys_known_.over() &&
-           known_keys_.contains(topic_and_key(sent.topic, sent.key));
+    if (last_accepted_tag_ && is_pipelining_) tags_with_followers_.insert(*last_accepted_tag_);
+    return last_accepted_tag_ && !confirmed_keys_.empty() && !confirmed_keys_expiry_.over() &&
+           confirmed_keys_.contains(topic_and_key(sent.topic, sent.key));
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    for (TopicHealth* health : std::exchange(asked_, {})) health->asked = false;
-    if (!held_.empty() && next_look_up_.over()) {
-      for (const Unconfirmed& one : std::exchange(held_, {})) send(one.tag, *one.message);
-      next_look_up_ = Countdown{kBetweenLookUps};
+    for (TopicHealth* health : std::exchange(queried_topics_, {})) health->asked = false;
+    if (!awaiting_topic_.empty() && next_topic_lookup_.over()) {
+      for (const Unconfirmed& one : std::exchange(awaiting_topic_, {})) send(one.tag, *one.message);
+      next_topic_lookup_ = Countdown{kBetweenLookUps};
     }
     // Flushing ends the lingering: what was sent since the last call goes at once, as one batch a partition. It waits
     // for all reports, so only briefly, or one slow partition would hold up the others.
     const int moment = std::min(10, whole_milliseconds(wait));
     api_.rd_kafka_flush(handle_, moment);
-    if (reports_.empty() && !held_.empty()) api_.rd_kafka_poll(handle_, moment);
+    if (reports_.empty() && !awaiting_topic_.empty()) api_.rd_kafka_poll(handle_, moment);
     const bool stopped = fatal_error() != RD_KAFKA_RESP_ERR_NO_ERROR;
     if (stopped_at_gap()) collect_last_reports();
     receipts.insert(receipts.end(), std::move_iterator{reports_.begin()}, std::move_iterator{reports_.end()});
@@ -133,10 +134,11 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   [[nodiscard]] std::string trouble() const override {
-    return trouble_.empty() ? "a partition has no leader or too few replicas in sync, or the broker hangs" : trouble_;
+    return last_connection_error_.empty() ? "a partition has no leader or too few replicas in sync, or the broker hangs"
+                                          : last_connection_error_;
   }
 
-  [[nodiscard]] Hold hold() const override { return pause_.over() ? Hold::none : Hold::quota; }
+  [[nodiscard]] Hold hold() const override { return throttle_pause_.over() ? Hold::none : Hold::quota; }
 
  private:
   [[nodiscard]] rd_kafka_resp_err_t fatal_error() const { return api_.rd_kafka_fatal_error(handle_, nullptr, 0); }
@@ -145,7 +147,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   /// Waits for the requests that are under way, so that a refusal in one partition repeats nothing in the others.
   /// Records that come back to the library's queue would stay there without a report.
   void collect_last_reports() {
-    for (const Unconfirmed& one : std::exchange(held_, {})) reports_.push_back({one.tag, Receipt::Kind::again});
+    for (const Unconfirmed& one : std::exchange(awaiting_topic_, {}))
+      reports_.push_back({one.tag, Receipt::Kind::again});
     for (const Countdown time{std::min<Duration>(settings_.timeout, kLastReports)}; !time.over();) {
       api_.rd_kafka_purge(handle_, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING);
       if (api_.rd_kafka_flush(handle_, 10) == RD_KAFKA_RESP_ERR_NO_ERROR) return;
@@ -153,17 +156,17 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void remember_key(const rd_kafka_message_t& confirmed) {
-    if (keys_known_.over()) {
-      known_keys_.clear();
-      keys_known_ = Countdown{kSurelyRemembered};
+    if (confirmed_keys_expiry_.over()) {
+      confirmed_keys_.clear();
+      confirmed_keys_expiry_ = Countdown{kSurelyRemembered};
     }
-    if (confirmed.key_len > 0 && known_keys_.size() < kMostKnownKeys)
-      known_keys_.insert(topic_and_key(api_.rd_kafka_topic_name(confirmed.rkt),
-                                       {static_cast<const char*>(confirmed.key), confirmed.key_len}));
+    if (confirmed.key_len > 0 && confirmed_keys_.size() < kMostKnownKeys)
+      confirmed_keys_.insert(topic_and_key(api_.rd_kafka_topic_name(confirmed.rkt),
+                                           {static_cast<const char*>(confirmed.key), confirmed.key_len}));
   }
 
   /// Returns why the message can't be sent, or "". One without a key goes to whichever partition has a leader.
-  [[nodiscard]] std::string obstacle(const TopicHealth& health, const Message& message) const {
+  [[nodiscard]] std::string why_unsendable(const TopicHealth& health, const Message& message) const {
     if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
     if (health.partition_errors.empty()) return {};
     if (message.key.empty()) return health.takes_some() ? "" : health.partition_errors.begin()->second;
@@ -175,7 +178,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   void look_up(const std::string& name, TopicHealth& health) {
     const bool is_new = health.is_new;
     health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, .asked = true, .creation = health.creation, .is_new = false};
-    asked_.push_back(&health);
+    queried_topics_.push_back(&health);
     const auto handle = topic_named(name);
     if (!handle) return;
     const auto cluster = metadata(handle.get());
@@ -220,7 +223,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     for (const auto& [name, value] : message.headers)
       api_.rd_kafka_header_add(headers, name.data(), std::ssize(name), value.data(), std::ssize(value));
     const std::string_view key = message.key.empty() ? std::string_view{} : message.key;
-    const std::string_view body = tombstones_ && message.body == "null" ? std::string_view{} : message.body;
+    const std::string_view body = sends_tombstones_ && message.body == "null" ? std::string_view{} : message.body;
     const auto code = api_.rd_kafka_producev(handle_, RD_KAFKA_VTYPE_TOPIC, message.topic.c_str(),  //
                                              RD_KAFKA_VTYPE_KEY, key.data(), key.size(),            //
                                              RD_KAFKA_VTYPE_VALUE, body.data(), body.size(),        //
@@ -251,10 +254,10 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   static void on_report(rd_kafka_t* /*handle*/, const rd_kafka_message_t* report, void* opaque) {
     auto& self = static_cast<KafkaProducer&>(*static_cast<KafkaClient*>(opaque));
     const auto tag = reinterpret_cast<std::size_t>(report->_private);
-    const bool is_followed = !self.followed_.empty() && self.followed_.erase(tag) != 0;
+    const bool is_followed = !self.tags_with_followers_.empty() && self.tags_with_followers_.erase(tag) != 0;
     if (report->err != RD_KAFKA_RESP_ERR_NO_ERROR)
       return self.refuse(tag, report->err, self.api_.rd_kafka_topic_name(report->rkt));
-    self.trouble_.clear();
+    self.last_connection_error_.clear();
     self.reports_.push_back({tag});
     if (is_followed) self.remember_key(*report);
   }
@@ -263,25 +266,25 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   static void on_throttle(rd_kafka_t* /*handle*/, const char* /*broker*/, std::int32_t /*id*/, int pause,
                           void* opaque) {
     auto& self = static_cast<KafkaProducer&>(*static_cast<KafkaClient*>(opaque));
-    self.pause_ = Countdown{std::max<Duration>(self.pause_.left(), std::chrono::milliseconds{pause})};
+    self.throttle_pause_ = Countdown{std::max<Duration>(self.throttle_pause_.left(), std::chrono::milliseconds{pause})};
   }
 
   /// Debezium, too, sends a payload that is NULL as a record without a value.
-  bool tombstones_{settings_.options.boolean("tombstones") || settings_.options.text("mode") == "debezium"};
+  bool sends_tombstones_{settings_.options.boolean("tombstones") || settings_.options.text("mode") == "debezium"};
   decltype(KafkaApi::rd_kafka_msg_partitioner_murmur2) partition_of_{api_.rd_kafka_msg_partitioner_murmur2};
   std::vector<Receipt> reports_;
   std::map<std::string, TopicHealth> topics_;
-  std::vector<TopicHealth*> asked_;
-  std::optional<bool> creates_topics_;  ///< The flag is also true if the broker does not say.
-  std::vector<Unconfirmed> held_;       ///< These wait until their topic is created, or can be looked up.
-  Countdown next_look_up_{Duration{0}};
-  Countdown pause_{Duration{0}};
-  bool pipeline_{false};
-  std::optional<std::size_t> accepted_;  ///< The tag of the last send(), if the library has taken its message.
+  std::vector<TopicHealth*> queried_topics_;
+  std::optional<bool> creates_topics_;       ///< The flag is also true if the broker does not say.
+  std::vector<Unconfirmed> awaiting_topic_;  ///< These wait until their topic is created, or can be looked up.
+  Countdown next_topic_lookup_{Duration{0}};
+  Countdown throttle_pause_{Duration{0}};
+  bool is_pipelining_{false};
+  std::optional<std::size_t> last_accepted_tag_;  ///< The tag of the last send(), if the library has taken its message.
   /// The tags of the messages behind which another of their key has waited. Only those keys are worth remembering.
-  mutable std::unordered_set<std::size_t> followed_;
-  std::unordered_set<std::string> known_keys_;  ///< Their partitions have confirmed a record of this producer.
-  Countdown keys_known_{Duration{0}};           ///< When it is over, they count no longer.
+  mutable std::unordered_set<std::size_t> tags_with_followers_;
+  std::unordered_set<std::string> confirmed_keys_;  ///< Their partitions have confirmed a record of this producer.
+  Countdown confirmed_keys_expiry_{Duration{0}};    ///< When it is over, they count no longer.
 };
 
 }  // namespace

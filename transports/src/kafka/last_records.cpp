@@ -26,14 +26,14 @@ class TailReader final : private KafkaClient {
   TailReader(const TailReader&) = delete;
   TailReader& operator=(const TailReader&) = delete;
   ~TailReader() {
-    for (const auto& [topic, partition] : started_) api_.rd_kafka_consume_stop(topic, partition);
+    for (const auto& [topic, partition] : started_partitions_) api_.rd_kafka_consume_stop(topic, partition);
   }
 
   std::vector<Message> read(const std::string& glob) {
     start(glob);
     std::multimap<std::int64_t, Message> by_time;
     std::map<Partition, int> counts;
-    std::set<Partition> unread = started_;
+    std::set<Partition> unread = started_partitions_;
     for (const Countdown time{settings_.timeout}; !unread.empty() && !time.over();) {
       const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 20),
                                                   api_.rd_kafka_message_destroy};
@@ -42,7 +42,7 @@ class TailReader final : private KafkaClient {
       const bool is_record = record->err == RD_KAFKA_RESP_ERR_NO_ERROR;
       if (is_record && unread.contains(partition))
         by_time.emplace(api_.rd_kafka_message_timestamp(record.get(), nullptr), content_of(*record));
-      if (!is_record || ++counts[partition] >= kTail) unread.erase(partition);
+      if (!is_record || ++counts[partition] >= kRecordsPerPartition) unread.erase(partition);
     }
     std::vector<Message> records;
     records.reserve(by_time.size());
@@ -53,7 +53,7 @@ class TailReader final : private KafkaClient {
  private:
   using Partition = std::pair<rd_kafka_topic_t*, std::int32_t>;
   /// The very last offset may be a tombstone, or the marker of a transaction.
-  static constexpr int kTail = 3;
+  static constexpr int kRecordsPerPartition = 3;
   static constexpr std::size_t kMostPartitions = 200;
 
   // Starts reading the topics that match. It lists all topics, because asking for one by name could create it.
@@ -66,15 +66,16 @@ class TailReader final : private KafkaClient {
       if (!glob_match(glob, found.topic) || found.topic[0] == '_') continue;
       rd_kafka_topic_t* topic = topics_.emplace_back(topic_named(found.topic)).get();
       for (const auto& partition : elements(found.partitions, found.partition_cnt))
-        if (topic != nullptr && started_.size() < kMostPartitions &&
-            api_.rd_kafka_consume_start_queue(topic, partition.id, RD_KAFKA_OFFSET_TAIL(kTail), queue_.get()) == 0)
-          started_.emplace(topic, partition.id);
+        if (topic != nullptr && started_partitions_.size() < kMostPartitions &&
+            api_.rd_kafka_consume_start_queue(topic, partition.id, RD_KAFKA_OFFSET_TAIL(kRecordsPerPartition),
+                                              queue_.get()) == 0)
+          started_partitions_.emplace(topic, partition.id);
     }
   }
 
   std::vector<KafkaOwned<rd_kafka_topic_t>> topics_;
   KafkaOwned<rd_kafka_queue_t> queue_{nullptr, api_.rd_kafka_queue_destroy};
-  std::set<Partition> started_;
+  std::set<Partition> started_partitions_;
 };
 
 }  // namespace

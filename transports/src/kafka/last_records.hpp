@@ -1,5 +1,5 @@
 #pragma once
-// Shows `setup` what another sender has written to Kafka.
+// Reads the last few records of Kafka topics, so that `waybill setup` can see which format another sender uses.
 
 #include <vector>
 

@@ -25,7 +25,10 @@ class PartitionReader {
   };
 
   PartitionReader(std::string topic, std::int32_t number, LogPlace place, bool committed)
-      : topic_(std::move(topic)), number_(number), place_(std::move(place)), committed_(committed) {}
+      : topic_(std::move(topic)),
+        partition_number_(number),
+        acknowledged_position_(std::move(place)),
+        committed_(committed) {}
 
   /// Returns the offset to fetch from, or LogPlace::kOldest.
   [[nodiscard]] std::int64_t begin();
@@ -45,8 +48,8 @@ class PartitionReader {
   void note_offset_gone();
 
   [[nodiscard]] State state() const { return state_; }
-  [[nodiscard]] bool listens() const { return state_ == State::starting || state_ == State::reading; }
-  [[nodiscard]] const LogPlace& place() const { return place_; }
+  [[nodiscard]] bool is_starting_or_reading() const { return state_ == State::starting || state_ == State::reading; }
+  [[nodiscard]] const LogPlace& place() const { return acknowledged_position_; }
   [[nodiscard]] bool committed() const { return committed_; }
   /// Returns true, once for each, if there is a place that the group does not know yet.
   [[nodiscard]] bool take_needs_commit();
@@ -61,13 +64,13 @@ class PartitionReader {
   [[nodiscard]] std::optional<Loss> check_landmark(Landmark& landmark, std::int64_t offset, std::string_view position);
 
   std::string topic_;
-  std::int32_t number_;
-  LogPlace place_;  ///< The place follows the last acknowledged message.
-  bool committed_;  ///< The group has an offset, so the topic was not deleted since.
+  std::int32_t partition_number_;
+  LogPlace acknowledged_position_;  ///< The place follows the last acknowledged message.
+  bool committed_;                  ///< The group has an offset, so the topic was not deleted since.
   State state_{State::stopped};
   bool from_oldest_{false};
-  bool moved_{false};
-  std::optional<std::int64_t> refused_{};  ///< This offset was out of range.
+  bool needs_commit_{false};
+  std::optional<std::int64_t> out_of_range_offset_{};  ///< This offset was out of range.
 };
 
 }  // namespace waybill::brokers

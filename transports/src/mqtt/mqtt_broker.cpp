@@ -34,7 +34,7 @@ constexpr std::array<OptionSpec, 2> kMqttConsumerOptions{{
     kMqttVersion,
 }};
 
-bool blames_the_packet(int code) {
+bool is_packet_error(int code) {
   return code == MQTT_RC_PACKET_TOO_LARGE || code == MQTT_RC_TOPIC_NAME_INVALID ||
          code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_MALFORMED_PACKET;
 }
@@ -57,11 +57,11 @@ class TopicAliases {
   };
   static constexpr std::size_t kBytes = 3;  ///< in a packet
 
-  explicit TopicAliases(std::uint16_t most) : most_(std::min<std::size_t>(most, kMostKept)) {}
+  explicit TopicAliases(std::uint16_t most) : max_aliases_(std::min<std::size_t>(most, kMostKept)) {}
 
   [[nodiscard]] Alias of(const std::string& topic) {
     if (const auto found = aliases_.find(topic); found != aliases_.end()) return found->second;
-    if (aliases_.size() == most_ || topic.size() <= kBytes) return {};
+    if (aliases_.size() == max_aliases_ || topic.size() <= kBytes) return {};
     const Alias alias{static_cast<std::uint16_t>(aliases_.size() + 1)};
     aliases_.emplace(topic, alias);
     return alias;
@@ -73,7 +73,7 @@ class TopicAliases {
  private:
   static constexpr std::size_t kMostKept = 256;
 
-  std::size_t most_;
+  std::size_t max_aliases_;
   std::unordered_map<std::string, Alias> aliases_;
 };
 
@@ -81,27 +81,30 @@ class MqttProducer final : public IProducer {
  public:
   MqttProducer(const Settings& settings, const Host& host)
       : session_(settings, host, Role::producer, settings.options.text("client_id")),
-        version_3_(speaks_mqtt_3(settings)),
+        is_mqtt_3_(speaks_mqtt_3(settings)),
         retain_(settings.options.boolean("retain")),
         needs_subscriber_(settings.options.text("no_subscriber") == "wait"),
-        system_topics_(settings.path.starts_with('$')),
-        largest_(session_.received().largest_packet),
+        allows_system_topics_(settings.path.starts_with('$')),
+        max_packet_bytes_(session_.received().largest_packet),
         aliases_(settings.options.text("mode") == "minimal" ? session_.received().most_aliases : std::uint16_t{0}) {
     if (const std::uint64_t given = settings.options.bytes("max_packet"); given != 0)
-      largest_ = std::min(largest_, given);
+      max_packet_bytes_ = std::min(max_packet_bytes_, given);
   }
   ~MqttProducer() override {
     if (pending_.empty()) session_.leave();
   }
 
   void send(std::size_t tag, const Message& message) override {
-    const auto refuse = [&](std::string why) { refused_.push_back({tag, Receipt::Kind::rejected, std::move(why)}); };
+    const auto refuse = [&](std::string why) {
+      rejection_receipts_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
+    };
     const TopicAliases::Alias alias = aliases_.of(message.topic);
-    if (mqtt_packet_bytes(message, !version_3_) + (alias.number != 0 ? TopicAliases::kBytes : 0) > largest_)
-      return refuse("the message is too large: it takes " + std::to_string(largest_) + " bytes at most");
-    if (message.topic.starts_with('$') && !system_topics_) return refuse("topics that begin with $ are the broker's");
+    if (mqtt_packet_bytes(message, !is_mqtt_3_) + (alias.number != 0 ? TopicAliases::kBytes : 0) > max_packet_bytes_)
+      return refuse("the message is too large: it takes " + std::to_string(max_packet_bytes_) + " bytes at most");
+    if (message.topic.starts_with('$') && !allows_system_topics_)
+      return refuse("topics that begin with $ are the broker's");
     MqttProperties properties;
-    if (!version_3_ && !put_properties(message, properties))
+    if (!is_mqtt_3_ && !put_properties(message, properties))
       return refuse("an attribute has a control character or 64 KiB; mode=structured can carry it");
     if (alias.number != 0)
       session_.require(api_.mosquitto_property_add_int16(&properties.list, MQTT_PROP_TOPIC_ALIAS, alias.number));
@@ -116,17 +119,17 @@ class MqttProducer final : public IProducer {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    if (!refused_.empty()) {
-      receipts.insert(receipts.end(), refused_.begin(), refused_.end());
-      return refused_.clear();
+    if (!rejection_receipts_.empty()) {
+      receipts.insert(receipts.end(), rejection_receipts_.begin(), rejection_receipts_.end());
+      return rejection_receipts_.clear();
     }
     try {
       session_.poll_once(wait);
     } catch (const TransportError& error) {
       take_pubacks(receipts);
-      if (blames_the_packet(session_.received().disconnect))
+      if (is_packet_error(session_.received().disconnect))
         for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
-      if (!version_3_ || pending_.empty()) throw;
+      if (!is_mqtt_3_ || pending_.empty()) throw;
       throw TransportError(std::string{error.what()} +
                            "; MQTT 3.1.1 gives no reason, but brokers hang up at a forbidden topic and at a message "
                            "that is too large, which max_packet would set aside");
@@ -156,7 +159,7 @@ class MqttProducer final : public IProducer {
       Receipt& receipt = receipts.emplace_back(Receipt{sent.mapped().tag});
       if (code < MQTT_RC_UNSPECIFIED) aliases_.confirm(sent.mapped().message->topic);
       if (code == MQTT_RC_SUCCESS || (code == MQTT_RC_NO_MATCHING_SUBSCRIBERS && !needs_subscriber_)) continue;
-      receipt.kind = blames_the_packet(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;
+      receipt.kind = is_packet_error(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;
       receipt.reason = "topic '" + sent.mapped().message->topic + "': " + api_.mosquitto_reason_string(code);
     }
     session_.received().pubacks.clear();
@@ -164,14 +167,14 @@ class MqttProducer final : public IProducer {
 
   const MosquittoApi& api_{libmosquitto()};
   MqttSession session_;
-  bool version_3_;
+  bool is_mqtt_3_;
   bool retain_;
   bool needs_subscriber_;
-  bool system_topics_;
-  std::uint64_t largest_;  ///< No packet may be larger.
+  bool allows_system_topics_;
+  std::uint64_t max_packet_bytes_;  ///< No packet may be larger.
   TopicAliases aliases_;
   std::unordered_map<int, Unconfirmed> pending_;  ///< by packet identifier
-  std::vector<Receipt> refused_;
+  std::vector<Receipt> rejection_receipts_;
 };
 
 void check_mqtt_producer(const Settings& settings) {

@@ -44,13 +44,13 @@ class MqttConsumer final : public IConsumer {
   ~MqttConsumer() override { session_->leave(); }
 
   std::vector<Message> receive(Duration wait) override {
-    if (std::exchange(warned_, true)) warning_.clear();
+    if (std::exchange(has_shown_warning_, true)) warning_.clear();
     MqttSession::Received& received = session_->received();
     const Countdown time{wait};
     while (received.messages.size() < settings_.in_flight && received.bytes < kMostReceived)
       if (!poll_once(received.messages.empty() ? time.left() : Duration{0})) break;
     require_subscription();
-    if (checks_topics_) require_own(received.messages);
+    if (checks_topics_) require_messages_for_this_store(received.messages);
     if (received.messages.empty()) ping_if_due();
     received.bytes = 0;
     unacknowledged_ids_ = std::exchange(received.ids, {});
@@ -101,7 +101,7 @@ class MqttConsumer final : public IConsumer {
     const std::string own = kCommonClientId + fingerprint_of({settings_.reader, settings_.path});
     const std::unique_ptr<MqttSession> common = find_common_session();
     if (!common) return open(own);
-    if (!holds_our_messages(*common) && subscribes_as(own)) {
+    if (!holds_our_messages(*common) && try_subscribe_with_client_id(own)) {
       // What was published before that subscription has reached only the common session.
       if (!holds_our_messages(*common)) {
         common->leave();
@@ -132,7 +132,7 @@ class MqttConsumer final : public IConsumer {
   bool holds_our_messages(MqttSession& session) const {
     MqttSession::Received& received = session.received();
     session.ping();
-    if (!session.poll_once(settings_.timeout)) throw TransportError(silence());
+    if (!session.poll_once(settings_.timeout)) throw TransportError(timeout_text());
     for (const Countdown time{settings_.connect_timeout / 4}; !time.over();) {
       for (const Message& message : std::exchange(received.messages, {}))
         if (mqtt_matches(settings_.path, message.topic)) return true;
@@ -142,7 +142,7 @@ class MqttConsumer final : public IConsumer {
   }
 
   /// Returns false if the broker refuses this id, as it does where a login is tied to one.
-  bool subscribes_as(const std::string& id) {
+  bool try_subscribe_with_client_id(const std::string& id) {
     try {
       open(id);
     } catch (const MqttRefusal&) {
@@ -150,7 +150,7 @@ class MqttConsumer final : public IConsumer {
     }
     // A session that is there already has its subscription, and its messages come before the SUBACK.
     for (const MqttSession::Received& received = session_->received(); !received.suback && !received.session_present;)
-      if (!poll_once(settings_.timeout)) throw TransportError(silence());
+      if (!poll_once(settings_.timeout)) throw TransportError(timeout_text());
     return true;
   }
 
@@ -178,7 +178,7 @@ class MqttConsumer final : public IConsumer {
   }
 
   /// If another store's message were acknowledged here, it would never reach that store.
-  void require_own(const std::vector<Message>& messages) const {
+  void require_messages_for_this_store(const std::vector<Message>& messages) const {
     for (const Message& message : messages)
       if (!mqtt_matches(settings_.path, message.topic))
         throw TransportError("the session 'waybill' also has messages of the topic '" + message.topic +
@@ -190,10 +190,10 @@ class MqttConsumer final : public IConsumer {
   [[nodiscard]] Duration liveness_interval() const {
     return settings_.options.given("timeout") ? settings_.timeout : std::chrono::hours{24};
   }
-  [[nodiscard]] std::string silence() const { return "no answer within " + format_duration(settings_.timeout); }
+  [[nodiscard]] std::string timeout_text() const { return "no answer within " + format_duration(settings_.timeout); }
 
   void ping_if_due() {
-    if (answer_deadline_ && answer_deadline_->over()) throw TransportError(silence());
+    if (answer_deadline_ && answer_deadline_->over()) throw TransportError(timeout_text());
     if (answer_deadline_ || (subscribed_ && !next_liveness_check_.over())) return;
     if (subscribed_) session_->ping();
     answer_deadline_ = Countdown{settings_.timeout};
@@ -206,7 +206,7 @@ class MqttConsumer final : public IConsumer {
   std::vector<int> unacknowledged_ids_;  ///< These are the packet identifiers of the last receive().
   std::vector<Loss> losses_;
   std::string warning_;  ///< The warning is the trouble() of the first receive() only.
-  bool warned_{false};
+  bool has_shown_warning_{false};
   bool checks_topics_{false};
   bool subscribed_{false};
   std::optional<Countdown> answer_deadline_;  ///< The countdown runs while the broker owes an answer.

@@ -59,23 +59,23 @@ const MosquittoApi& libmosquitto() {
 }
 
 MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id)
-    : sends_(role == Role::producer), version_3_(speaks_mqtt_3(settings)) {
-  handle_.reset(api_.mosquitto_new(null_if_empty(client_id), sends_, &received_));
+    : is_producer_(role == Role::producer), is_mqtt_3_(speaks_mqtt_3(settings)) {
+  handle_.reset(api_.mosquitto_new(null_if_empty(client_id), is_producer_, &received_));
   if (!handle_) throw TransportError("client_id is not a name that MQTT accepts");
   listen();
   require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
-                                    version_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));
+                                    is_mqtt_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));
   require(api_.mosquitto_int_option(handle(), MOSQ_OPT_TCP_NODELAY, 1));
-  require(api_.mosquitto_int_option(handle(), sends_ ? MOSQ_OPT_SEND_MAXIMUM : MOSQ_OPT_RECEIVE_MAXIMUM,
+  require(api_.mosquitto_int_option(handle(), is_producer_ ? MOSQ_OPT_SEND_MAXIMUM : MOSQ_OPT_RECEIVE_MAXIMUM,
                                     static_cast<int>(settings.in_flight)));
   require(api_.mosquitto_username_pw_set(handle(), null_if_empty(settings.user), null_if_empty(settings.password)));
   if (settings.tls.on) secure(settings.tls);
   // The library acknowledges a message before it hands it over. "Threaded", it only queues what it would write.
   require(api_.mosquitto_threaded_set(handle(), true));
   MqttProperties properties;
-  if (!sends_ && !version_3_)
+  if (!is_producer_ && !is_mqtt_3_)
     require(api_.mosquitto_property_add_int32(&properties.list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, UINT32_MAX));
-  received_.keep_alive = sends_ ? kProducerKeepAlive : kConsumerKeepAlive;
+  received_.keep_alive = is_producer_ ? kProducerKeepAlive : kConsumerKeepAlive;
   require(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, received_.keep_alive, nullptr,
                                          properties.list));
   ::fcntl(api_.mosquitto_socket(handle()), F_SETFD, FD_CLOEXEC);
@@ -143,7 +143,7 @@ void MqttSession::flush() {
 }
 
 /// Writes packets straight to the socket. The library can only flush its whole queue, whose PUBACKs must not go yet.
-bool MqttSession::write_past_queue(std::string_view packets) const {
+bool MqttSession::write_directly_to_socket(std::string_view packets) const {
   const int socket = api_.mosquitto_socket(handle());
   void* tls = api_.mosquitto_ssl_get(handle());
   for (const Countdown time{kMqttCloseTimeout}; !packets.empty();) {
@@ -158,7 +158,7 @@ bool MqttSession::write_past_queue(std::string_view packets) const {
 }
 
 void MqttSession::ping() {
-  if (!write_past_queue({"\xC0\x00", 2})) require(MOSQ_ERR_CONN_LOST);
+  if (!write_directly_to_socket({"\xC0\x00", 2})) require(MOSQ_ERR_CONN_LOST);
 }
 
 void MqttSession::acknowledge_only(std::span<const int> ids) {
@@ -166,13 +166,13 @@ void MqttSession::acknowledge_only(std::span<const int> ids) {
   for (const int id : ids)
     if (id != 0)
       packets += {static_cast<char>(CMD_PUBACK), 2, static_cast<char>(id / 256), static_cast<char>(id % 256)};
-  if (!write_past_queue(packets)) require(MOSQ_ERR_CONN_LOST);
+  if (!write_directly_to_socket(packets)) require(MOSQ_ERR_CONN_LOST);
 }
 
 void MqttSession::leave(bool forget) noexcept {
   constexpr std::string_view kDisconnect{"\xE0\x00", 2};
   constexpr std::string_view kWithExpiryOfZero{"\xE0\x07\x00\x05\x11\x00\x00\x00\x00", 9};
-  if (write_past_queue(forget ? kWithExpiryOfZero : kDisconnect) && !sends_) await_close();
+  if (write_directly_to_socket(forget ? kWithExpiryOfZero : kDisconnect) && !is_producer_) await_close();
 }
 
 /// A socket that is closed with unread messages is reset, and the broker may then miss the last acknowledgements.
@@ -190,7 +190,7 @@ void MqttSession::require(int status) const {
   std::string why = status == MOSQ_ERR_EAI ? "the host name is not found" : api_.mosquitto_strerror(status);
   if (why.ends_with('.')) why.pop_back();
   const int code = received_.connack.value_or(0);
-  const std::string other_version = version_3_ ? "version=5" : "version=3.1.1";
+  const std::string other_version = is_mqtt_3_ ? "version=5" : "version=3.1.1";
   if (code == MQTT_RC_UNSUPPORTED_PROTOCOL_VERSION || code == CONNACK_REFUSED_PROTOCOL_VERSION)
     throw TransportError("it refuses this version of MQTT; write " + other_version);
   if (code != 0) {
@@ -204,7 +204,7 @@ void MqttSession::require(int status) const {
                          api_.mosquitto_reason_string(received_.disconnect));
   if (!received_.first_error.empty()) why += ": " + received_.first_error;
   const bool is_unreadable = status == MOSQ_ERR_PROTOCOL || status == MOSQ_ERR_MALFORMED_PACKET;
-  if (!received_.connack && !version_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
+  if (!received_.connack && !is_mqtt_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))
     why += "; a broker that does not speak MQTT 5 needs " + other_version;
   throw TransportError(received_.connack ? why : "can't connect: " + why);
 }

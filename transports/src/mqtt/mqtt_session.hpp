@@ -125,12 +125,12 @@ class MqttSession {
  private:
   void listen();
   void secure(const Tls& tls);
-  [[nodiscard]] bool write_past_queue(std::string_view packets) const;
+  [[nodiscard]] bool write_directly_to_socket(std::string_view packets) const;
   void await_close() const;
 
   const MosquittoApi& api_{libmosquitto()};
-  bool sends_;
-  bool version_3_;
+  bool is_producer_;
+  bool is_mqtt_3_;
   Received received_;
   std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
 };

@@ -63,8 +63,8 @@ Receipt nats_receipt(natsMsg* reply) {
 class NatsProducer final : public IProducer {
  public:
   NatsProducer(const Settings& settings, const Host& host)
-      : system_subjects_(settings.path.starts_with('$')),
-        id_names_subject_(!settings.options.given("message_id")),
+      : allows_system_subjects_(settings.path.starts_with('$')),
+        id_includes_subject_(!settings.options.given("message_id")),
         connection_(connect_nats(settings, host)) {
     // If replies are forbidden, messages would be stored again and again without anybody hearing of it.
     require_nats(api_.natsConnection_FlushTimeout(connection_.get(), whole_milliseconds(settings.connect_timeout)));
@@ -74,9 +74,9 @@ class NatsProducer final : public IProducer {
 
   void send(std::size_t tag, const Message& message) override {
     // The tag won't do, because a caller may use it again and a second listener on the subject may answer late.
-    const std::size_t number = ++sent_;
+    const std::size_t number = ++sent_count_;
     pending_[number] = {tag, &message};
-    if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !system_subjects_))
+    if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !allows_system_subjects_))
       return replies_.add(
           {number, Receipt::Kind::rejected, "it has a blank, a wildcard, an empty token or a leading $"});
     const auto request =
@@ -87,19 +87,19 @@ class NatsProducer final : public IProducer {
         require_nats(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
     std::string id;
     // A stream compares the ids of all its subjects.
-    percent_encode(id_names_subject_ ? message.key + '~' + message.topic : message.key, transports::kInHeader, id);
+    percent_encode(id_includes_subject_ ? message.key + '~' + message.topic : message.key, transports::kInHeader, id);
     if (!id.empty()) require_nats(api_.natsMsgHeader_Add(request.get(), "Nats-Msg-Id", id.c_str()), "can't send");
     const natsStatus status = api_.natsConnection_PublishMsg(connection_.get(), request.get());
     if (status == NATS_MAX_PAYLOAD)
       return replies_.add({number, Receipt::Kind::rejected, "the message is too large for the server's max_payload"});
     require_nats(status);
-    buffered_ = true;
+    needs_flush_ = true;
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     std::vector<Receipt> replies = replies_.take({});
     // The library would wait a millisecond for more to send.
-    if (replies.empty() && std::exchange(buffered_, false)) api_.natsConnection_FlushTimeout(connection_.get(), 1);
+    if (replies.empty() && std::exchange(needs_flush_, false)) api_.natsConnection_FlushTimeout(connection_.get(), 1);
     if (replies.empty()) replies = replies_.take(std::min<Duration>(wait, std::chrono::milliseconds{100}));
     if (replies.empty()) explain_silence(receipts);
     for (Receipt& reply : replies) {
@@ -129,13 +129,13 @@ class NatsProducer final : public IProducer {
   }
 
   const NatsApi& api_{libnats()};
-  bool system_subjects_;
-  bool id_names_subject_;
+  bool allows_system_subjects_;
+  bool id_includes_subject_;
   NatsOwned<natsConnection> connection_;
   NatsInbox<Receipt> replies_{connection_.get(), nats_receipt};
   std::unordered_map<std::size_t, Unconfirmed> pending_;
-  std::size_t sent_{0};
-  bool buffered_{false};
+  std::size_t sent_count_{0};
+  bool needs_flush_{false};
 };
 
 template <bool Consumes>

@@ -16,7 +16,7 @@ namespace {
 struct NatsArrival {
   Message message{};
   std::string reply{};  ///< Acknowledgements go to this subject. It is empty for a status.
-  NatsNumbers numbers{};
+  NatsDeliveryMetadata numbers{};
   std::size_t request{0};
   std::uint64_t status{0};
   std::string description{};
@@ -84,20 +84,20 @@ class NatsConsumer final : public IConsumer {
 
   std::vector<Message> receive(Duration wait) override {
     unacknowledged_.clear();
-    starved_ = room_ == 0 && info_->Config->MaxDeliver > 0;
-    if (starved_) {
+    is_paused_for_full_store_ = store_capacity_left_ == 0 && info_->Config->MaxDeliver > 0;
+    if (is_paused_for_full_store_) {
       std::this_thread::sleep_for(wait);
       ask_group();
       return {};
     }
-    if (holds_back(wait)) return {};
-    if (caller_absence_.over()) place_.fall_behind();
+    if (is_awaiting_redeliveries(wait)) return {};
+    if (slow_caller_timer_.over()) read_position_.fall_behind();
     const bool answered = fetch(caught_up_ ? std::max(wait, kBrief) : kBrief);
     if (!unacknowledged_.empty())
       note_batch();
     else if (!answered || !caught_up_ || next_group_query_.over())  // A group that was deleted is just silent.
       note_empty_fetch();
-    caller_absence_ = Countdown{std::chrono::seconds{1}};
+    slow_caller_timer_ = Countdown{std::chrono::seconds{1}};
     std::vector<Message> messages;
     messages.reserve(unacknowledged_.size());
     for (NatsArrival& one : unacknowledged_) messages.push_back(std::move(one.message));
@@ -109,22 +109,26 @@ class NatsConsumer final : public IConsumer {
   void acknowledge_first(std::size_t count) override {
     count = std::min(count, unacknowledged_.size());
     answer(count, "+ACK");
-    place_.acknowledge(count < unacknowledged_.size() ? std::optional{unacknowledged_[count].numbers.in_stream}
-                                                      : std::nullopt);
+    read_position_.acknowledge(count < unacknowledged_.size() ? std::optional{unacknowledged_[count].numbers.in_stream}
+                                                              : std::nullopt);
     unacknowledged_.clear();
   }
 
   void keep_alive() override { answer(unacknowledged_.size(), "+WPI"); }
-  void set_room(std::size_t count) override { room_ = count; }
-  [[nodiscard]] bool ready() const override { return caught_up_ || starved_ || (!redelivery_wait_ && stalled_); }
-  [[nodiscard]] std::optional<std::uint64_t> lag() const override { return pending_ + place_.expected_redeliveries(); }
-  [[nodiscard]] std::vector<Loss> take_losses() override { return place_.take_losses(); }
-  [[nodiscard]] std::string checkpoint() const override { return place_.checkpoint(); }
+  void set_room(std::size_t count) override { store_capacity_left_ = count; }
+  [[nodiscard]] bool ready() const override {
+    return caught_up_ || is_paused_for_full_store_ || (!redelivery_wait_ && stalled_);
+  }
+  [[nodiscard]] std::optional<std::uint64_t> lag() const override {
+    return pending_ + read_position_.expected_redeliveries();
+  }
+  [[nodiscard]] std::vector<Loss> take_losses() override { return read_position_.take_losses(); }
+  [[nodiscard]] std::string checkpoint() const override { return read_position_.checkpoint(); }
 
   [[nodiscard]] std::string trouble() const override {
-    if (starved_ && (info_->NumPending > 0 || info_->NumAckPending > 0))
+    if (is_paused_for_full_store_ && (info_->NumPending > 0 || info_->NumAckPending > 0))
       return "the messages stay in group '" + group_.name() + "', whose max_deliver would give them up";
-    if (starved_ || !stalled_) return {};
+    if (is_paused_for_full_store_ || !stalled_) return {};
     const std::string state = "group '" + group_.name() + "' has " + std::to_string(info_->NumAckPending) +
                               " unacknowledged messages of another reader or an earlier run";
     if (redelivery_wait_)
@@ -138,7 +142,7 @@ class NatsConsumer final : public IConsumer {
 
   [[nodiscard]] Duration ack_wait() const { return Duration{info_->Config->AckWait / 1000}; }
   /// The group's limits are 0 or negative where it has none.
-  [[nodiscard]] static std::uint64_t within(std::uint64_t wanted_count, std::int64_t limit) {
+  [[nodiscard]] static std::uint64_t capped_at_limit(std::uint64_t wanted_count, std::int64_t limit) {
     return limit > 0 ? std::min(wanted_count, static_cast<std::uint64_t>(limit)) : wanted_count;
   }
 
@@ -148,7 +152,7 @@ class NatsConsumer final : public IConsumer {
   }
 
   /// Returns true while it waits for the redelivery of what an earlier reader left unacknowledged, to keep the order.
-  bool holds_back(Duration wait) {
+  bool is_awaiting_redeliveries(Duration wait) {
     if (!redelivery_wait_) return false;
     std::this_thread::sleep_for(std::min(wait, redelivery_wait_->left()));
     const bool over = redelivery_wait_->over();
@@ -157,7 +161,7 @@ class NatsConsumer final : public IConsumer {
     next_group_query_ = Countdown{std::chrono::milliseconds{500}};
     if (over || info_->NumAckPending == 0) {
       redelivery_wait_.reset();
-      place_.inherit(*info_);
+      read_position_.inherit(*info_);
       stall_deadline_ = Countdown{settings_.timeout};
     }
     stalled_ = stall_deadline_.over();
@@ -168,32 +172,32 @@ class NatsConsumer final : public IConsumer {
   bool fetch(Duration wait) {
     const jsConsumerConfig& limits = *info_->Config;
     // Redeliveries come in the order in which they fell due, so all of them are needed to sort them.
-    std::uint64_t wanted = place_.expected_redeliveries() > 0
-                               ? within(place_.expected_redeliveries(), kMostRedeliveries)
+    std::uint64_t wanted = read_position_.expected_redeliveries() > 0
+                               ? capped_at_limit(read_position_.expected_redeliveries(), kMostRedeliveries)
                                : settings_.in_flight;
-    if (limits.MaxDeliver > 0) wanted = std::min<std::uint64_t>(wanted, room_);
-    wanted = within(wanted, limits.MaxAckPending);
+    if (limits.MaxDeliver > 0) wanted = std::min<std::uint64_t>(wanted, store_capacity_left_);
+    wanted = capped_at_limit(wanted, limits.MaxAckPending);
     const auto largest = static_cast<std::uint64_t>(api_.natsConnection_GetMaxPayload(group_.connection()));
     for (std::size_t bytes = 0, before = 0;; wait = kBrief) {
-      const std::uint64_t batch = within(wanted - before, limits.MaxRequestBatch);
-      auto status = pull(batch, within(kMostReceived + largest - bytes, limits.MaxRequestMaxBytes), wait);
+      const std::uint64_t batch = capped_at_limit(wanted - before, limits.MaxRequestBatch);
+      auto status = pull(batch, capped_at_limit(kMostReceived + largest - bytes, limits.MaxRequestMaxBytes), wait);
       // A message that is larger than the group's max_bytes comes only to a request that names no size.
       if (status == kTooLarge && unacknowledged_.size() == before) status = pull(1, 0, kBrief);
       if (unacknowledged_.size() == before) return status.has_value();
       for (; before < unacknowledged_.size(); ++before) bytes += unacknowledged_[before].message.body.size();
-      if (place_.expected_redeliveries() == 0 || before >= wanted || bytes >= kMostReceived) return true;
+      if (read_position_.expected_redeliveries() == 0 || before >= wanted || bytes >= kMostReceived) return true;
     }
   }
 
   /// Adds what one request brings to `unacknowledged_`. Returns the status that ended it, or nullopt if none came.
   std::optional<std::uint64_t> pull(std::uint64_t batch, std::uint64_t bytes, Duration wait) {
     const std::uint64_t nanoseconds =
-        within(static_cast<std::uint64_t>(wait.count()) * 1000, info_->Config->MaxRequestExpires);
+        capped_at_limit(static_cast<std::uint64_t>(wait.count()) * 1000, info_->Config->MaxRequestExpires);
     // With both no_wait and expires, the server waits for the first message, but not for the batch to fill.
     const std::string request = R"({"no_wait":true,"batch":)" + std::to_string(batch) + R"(,"max_bytes":)" +
                                 std::to_string(bytes) + R"(,"expires":)" + std::to_string(nanoseconds) + '}';
-    require_nats(api_.natsConnection_PublishRequestString(group_.connection(), pull_subject_.c_str(),
-                                                          inbox_.subject(++requests_).c_str(), request.c_str()));
+    require_nats(api_.natsConnection_PublishRequestString(
+        group_.connection(), pull_subject_.c_str(), inbox_.subject(++last_request_number_).c_str(), request.c_str()));
     const Duration grace = std::min<Duration>(settings_.timeout, std::chrono::seconds{1});
     std::optional<std::uint64_t> status;
     const std::size_t full = unacknowledged_.size() + batch;
@@ -203,8 +207,8 @@ class NatsConsumer final : public IConsumer {
         if (!one.reply.empty()) {
           unacknowledged_.push_back(std::move(one));
           time = Countdown{grace};
-        } else if (one.request == requests_) {
-          status = ending(one);
+        } else if (one.request == last_request_number_) {
+          status = handle_end_of_request(one);
         }
       }
     }
@@ -212,7 +216,7 @@ class NatsConsumer final : public IConsumer {
   }
 
   /// Throws unless it is one of the ordinary ends of a request. The next connection reads the group's limits anew.
-  [[nodiscard]] std::uint64_t ending(const NatsArrival& end) const {
+  [[nodiscard]] std::uint64_t handle_end_of_request(const NatsArrival& end) const {
     if (end.status == 404 || end.status == 408 || end.description == "Batch Completed") return 0;
     if (end.description == "Message Size Exceeds MaxBytes") return kTooLarge;
     static_cast<void>(group_.ask());  // Asking gives the better reason for a group that is gone.
@@ -220,10 +224,10 @@ class NatsConsumer final : public IConsumer {
   }
 
   void note_batch() {
-    std::vector<NatsNumbers> numbers;
+    std::vector<NatsDeliveryMetadata> numbers;
     numbers.reserve(unacknowledged_.size());
     for (const NatsArrival& one : unacknowledged_) numbers.push_back(one.numbers);
-    place_.pass(numbers);
+    read_position_.pass(numbers);
     pending_ = numbers.back().pending;
     caught_up_ = lag() == 0U;
     stalled_ = false;
@@ -236,7 +240,7 @@ class NatsConsumer final : public IConsumer {
   void note_empty_fetch() {
     const std::uint64_t delivered = info_->Delivered.Consumer;
     ask_group();
-    place_.note_idle(*info_);
+    read_position_.note_idle(*info_);
     caught_up_ = info_->NumPending == 0;
     next_group_query_ = Countdown{settings_.timeout};
     if (caught_up_ || info_->Delivered.Consumer != delivered) stall_deadline_ = Countdown{settings_.timeout};
@@ -255,20 +259,20 @@ class NatsConsumer final : public IConsumer {
   const Settings& settings_;
   NatsGroup group_;
   NatsInbox<NatsArrival> inbox_;
-  NatsPlace place_{settings_, group_};
-  NatsGroup::Info info_{place_.open()};
+  NatsPlace read_position_{settings_, group_};
+  NatsGroup::Info info_{read_position_.open()};
   std::uint64_t pending_{info_->NumPending};  ///< The server's last count of messages that wait for the group.
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
   std::vector<NatsArrival> unacknowledged_;  ///< The list keeps the last receive() until that is acknowledged.
-  std::size_t requests_{0};
-  std::size_t room_{SIZE_MAX};
+  std::size_t last_request_number_{0};
+  std::size_t store_capacity_left_{SIZE_MAX};
   std::optional<Countdown> redelivery_wait_;
   Countdown next_group_query_{Duration{0}};
-  Countdown caller_absence_{Duration{0}};
+  Countdown slow_caller_timer_{Duration{0}};
   Countdown stall_deadline_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.
   bool caught_up_{false};
   bool stalled_{false};
-  bool starved_{false};  ///< Nothing is asked for, because each delivery counts and there is no room.
+  bool is_paused_for_full_store_{false};  ///< Nothing is asked for, because each delivery counts and there is no room.
 };
 
 }  // namespace

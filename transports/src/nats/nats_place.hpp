@@ -13,7 +13,7 @@
 namespace waybill::brokers {
 
 /// Holds what the server says about one delivery.
-struct NatsNumbers {
+struct NatsDeliveryMetadata {
   std::uint64_t in_stream{0};
   std::uint64_t in_group{0};  ///< Counts redeliveries, too.
   bool again{false};
@@ -33,9 +33,9 @@ class NatsPlace {
   /// Returns how many of those redeliveries have not come yet.
   [[nodiscard]] std::uint64_t expected_redeliveries() const noexcept { return expected_redeliveries_; }
   /// Notes that nobody has asked for messages for a while.
-  void fall_behind() noexcept { behind_ = true; }
+  void fall_behind() noexcept { has_fallen_behind_ = true; }
   /// Notes that these messages have come. There must be at least one.
-  void pass(std::span<const NatsNumbers> batch);
+  void pass(std::span<const NatsDeliveryMetadata> batch);
   /// Notes that no message has come, and that the server has then reported this state.
   void note_idle(const jsConsumerInfo& info);
   /// Notes that the messages before this sequence number are acknowledged, or for nullopt all that have come.
@@ -47,24 +47,25 @@ class NatsPlace {
  private:
   /// Returns the sequence number up to which the stream has nothing left, as far as that is known.
   [[nodiscard]] std::uint64_t last_removed() const;
-  void move_on(std::uint64_t to, std::uint64_t fresh, bool alone);
+  void advance_and_detect_gap(std::uint64_t to, std::uint64_t fresh, bool alone);
   void stop_expecting_redeliveries(const jsConsumerInfo& info, std::uint64_t held);
   void lose(std::optional<std::uint64_t> count, const std::string& why);
-  void lose_to_limits(std::optional<std::uint64_t> count);
+  void record_retention_loss(std::optional<std::uint64_t> count);
   void save();
 
   const Settings& settings_;
   NatsGroup& group_;
   // These four are the checkpoint.
-  std::uint64_t delivered_{0};     ///< The group's count of deliveries.
-  std::uint64_t seen_{0};          ///< The highest sequence number that the group has come to.
-  std::uint64_t acknowledged_{0};  ///< Nothing up to this sequence number is needed any more.
-  std::string created_;            ///< The stream's time of creation, or empty if that is unknown.
+  std::uint64_t delivered_{0};              ///< The group's count of deliveries.
+  std::uint64_t highest_seen_sequence_{0};  ///< The highest sequence number that the group has come to.
+  std::uint64_t acknowledged_{0};           ///< Nothing up to this sequence number is needed any more.
+  std::string stream_creation_time_;        ///< The stream's time of creation, or empty if that is unknown.
   std::optional<NatsStream> stream_;
-  std::uint64_t old_holes_{0};  ///< The messages that were deleted before the group existed, and are no loss.
+  std::uint64_t deleted_before_group_{
+      0};  ///< The messages that were deleted before the group existed, and are no loss.
   std::uint64_t expected_redeliveries_{0};
-  bool behind_{true};      ///< Messages may have waited long enough to be removed.
-  bool selective_{false};  ///< The group was made to skip messages.
+  bool has_fallen_behind_{true};      ///< Messages may have waited long enough to be removed.
+  bool group_skips_messages_{false};  ///< The group was made to skip messages.
   std::vector<Loss> losses_;
   std::string checkpoint_;
 };

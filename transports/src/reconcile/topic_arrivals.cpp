@@ -51,8 +51,9 @@ class TopicArrivals final : public IArrivals {
     if (scan_) read();
     std::vector<bool> found;
     for (const std::string& number : numbers) {
-      while (head_ && head_->first < number) head_ = numbers_.next();
-      found.push_back(head_ && head_->first == number);
+      while (next_sorted_number_ && next_sorted_number_->first < number)
+        next_sorted_number_ = sorted_event_numbers_.next();
+      found.push_back(next_sorted_number_ && next_sorted_number_->first == number);
     }
     return found;
   }
@@ -82,24 +83,24 @@ class TopicArrivals final : public IArrivals {
     std::uint64_t numberless = 0;
     coverage_ = scan_->read([&](const Message& message) {
       if (std::string number = number_of(message); !number.empty())
-        numbers_.add(std::move(number));
+        sorted_event_numbers_.add(std::move(number));
       else
         ++numberless;
     });
     scan_.reset();
-    head_ = numbers_.next();
+    next_sorted_number_ = sorted_event_numbers_.next();
     if (numberless == 0) return;
     const std::string text = "found no event number in " + counted(numberless, "record") + "; " + kWhereNumberIs;
-    if (!head_) throw ConfigError(text);
+    if (!next_sorted_number_) throw ConfigError(text);
     coverage_.notes.push_back(text);
   }
 
   /// A record that lacks what the URL names may be a CloudEvent, as in a topic whose sender was replaced.
   [[nodiscard]] std::string number_of(const Message& message) const {
     if (std::string number = mapped_number(message); !number.empty()) return number;
-    std::string number = binary_.fill(message, {});
+    std::string number = number_from_headers_.fill(message, {});
     if (number.empty() && content_type_of(kafka_broker().binding, message).starts_with("application/cloudevents"))
-      number = structured_.fill(message, message.body);
+      number = number_from_body_.fill(message, message.body);
     return truncate_with_hash(std::move(number));
   }
 
@@ -114,11 +115,11 @@ class TopicArrivals final : public IArrivals {
   Url url_;
   Settings settings_;
   MessageMapping mapping_;
-  MessageTemplate binary_{"number", "{header.ce_waybillno|header.ce_id}"};
-  MessageTemplate structured_{"number", "{body.waybillno|body.id}"};
+  MessageTemplate number_from_headers_{"number", "{header.ce_waybillno|header.ce_id}"};
+  MessageTemplate number_from_body_{"number", "{body.waybillno|body.id}"};
   std::optional<TopicScan> scan_{std::in_place, settings_};
-  detail::ExternalSort numbers_;
-  std::optional<detail::ExternalSort::Entry> head_;
+  detail::ExternalSort sorted_event_numbers_;
+  std::optional<detail::ExternalSort::Entry> next_sorted_number_;
   Coverage coverage_;
 };
 

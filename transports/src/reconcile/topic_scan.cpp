@@ -57,7 +57,7 @@ PartitionPlaces TopicScan::ask_for_starts() const {
   std::vector<PartitionName> names;
   names.reserve(partitions_.size());
   for (const auto& [name, partition] : partitions_) names.push_back(name);
-  return GroupOffsets(handle_, {}, settings_.timeout).edges(names, false);
+  return GroupOffsets(handle_, {}, settings_.timeout).start_or_end_positions(names, false);
 }
 
 void TopicScan::start() {
@@ -125,7 +125,8 @@ std::string TopicScan::stall() const {
                                   [](const auto& one) { return one.second.next < one.second.end; });
   return partition_text(stuck->first) + " can't be read beyond offset " + std::to_string(stuck->second.next) +
          " within " + format_duration(settings_.timeout) + ": " +
-         (trouble_.empty() ? "a transaction is still open there, or its leader does not answer" : trouble_);
+         (last_connection_error_.empty() ? "a transaction is still open there, or its leader does not answer"
+                                         : last_connection_error_);
 }
 
 // A partition that begins at offset 0 and has no gaps has lost nothing. Transactions leave gaps too.

@@ -46,10 +46,11 @@ class StreamProducer final : public IProducer {
     if (const auto db = settings.options.integer("db"); db != 0) connection_.require({"SELECT", std::to_string(db)});
     if (!fixed_replicas(settings)) {
       primary_ = ask_primary(connection_);
-      replicas_ = all_replicas(settings_, host_, primary_ ? primary_ : count_replicas(connection_));
-    } else if (replicas_ > 0) {  // A primary that lacks replicas gives way to the URL's next host.
-      take_wait(*connection_.call({"WAIT", std::to_string(replicas_), text_of(settings.connect_timeout / 2)}));
-      if (!enough_replicas(confirmed_, replicas_)) throw TransportError(shortfall());
+      required_replicas_ = all_replicas(settings_, host_, primary_ ? primary_ : count_replicas(connection_));
+    } else if (required_replicas_ > 0) {  // A primary that lacks replicas gives way to the URL's next host.
+      handle_wait_reply(
+          *connection_.call({"WAIT", std::to_string(required_replicas_), text_of(settings.connect_timeout / 2)}));
+      if (!enough_replicas(confirming_replicas_, required_replicas_)) throw TransportError(too_few_replicas_text());
     }
   }
 
@@ -61,7 +62,7 @@ class StreamProducer final : public IProducer {
       if (name != kBodyField) command_.insert(command_.end(), {name, value});
     command_.insert(command_.end(), {kBodyField, message.body});
     connection_.post(command_);
-    unanswered_.push_back({Asked::xadd, {tag, &message}});
+    unanswered_.push_back({CommandKind::xadd, {tag, &message}});
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
@@ -74,87 +75,95 @@ class StreamProducer final : public IProducer {
       unanswered_.pop_front();
       take_reply(request, *reply, receipts);
     }
-    if (!reason_to_leave_.empty() && (unreplicated_.empty() || !stall_.empty())) throw TransportError(reason_to_leave_);
+    if (!reason_to_leave_.empty() && (unreplicated_.empty() || !replication_failure_.empty()))
+      throw TransportError(reason_to_leave_);
   }
 
-  [[nodiscard]] std::string trouble() const override { return hold() == Hold::stall ? stall_ : reason_to_leave_; }
-  [[nodiscard]] Hold hold() const override { return stall_.empty() || answer_due_.over() ? Hold::none : Hold::stall; }
+  [[nodiscard]] std::string trouble() const override {
+    return hold() == Hold::stall ? replication_failure_ : reason_to_leave_;
+  }
+  [[nodiscard]] Hold hold() const override {
+    return replication_failure_.empty() || answer_deadline_.over() ? Hold::none : Hold::stall;
+  }
 
  private:
-  enum class Asked { xadd, wait, stats, replication };
+  enum class CommandKind { xadd, wait, stats, replication };
   struct Request {
-    Asked asked{};
+    CommandKind asked{};
     Unconfirmed sent{};  ///< Only an XADD has a message.
   };
 
   static std::string text_of(Duration wait) { return std::to_string(whole_milliseconds(wait)); }
 
-  [[nodiscard]] std::string shortfall() const {
-    return "only " + std::to_string(confirmed_) + " of " + std::to_string(replicas_) + " replicas have confirmed";
+  [[nodiscard]] std::string too_few_replicas_text() const {
+    return "only " + std::to_string(confirming_replicas_) + " of " + std::to_string(required_replicas_) +
+           " replicas have confirmed";
   }
 
   /// Asks whether the entries so far are replicated: WAIT counts the replicas that have them, and INFO shows whether
   /// those are still all that there are. One such check runs at a time, since each WAIT holds up what is behind it.
   void start_replication_check() {
-    const auto ask = [&](Asked asked, const Command& command) {
+    const auto ask = [&](CommandKind asked, const Command& command) {
       connection_.post(command);
       unanswered_.push_back({asked});
       is_checking_replication_ = true;
     };
-    if (replicas_ > 0) ask(Asked::wait, {"WAIT", std::to_string(replicas_), text_of(wait_)});
+    if (required_replicas_ > 0)
+      ask(CommandKind::wait, {"WAIT", std::to_string(required_replicas_), text_of(wait_command_timeout_)});
     if (!primary_) return;
-    ask(Asked::stats, {"INFO", "stats"});
-    ask(Asked::replication, {"INFO", "replication"});
+    ask(CommandKind::stats, {"INFO", "stats"});
+    ask(CommandKind::replication, {"INFO", "replication"});
   }
 
   void take_reply(const Request& request, const redisReply& reply, std::vector<Receipt>& receipts) {
     switch (request.asked) {
-      case Asked::xadd:
+      case CommandKind::xadd:
         if (reply.type != REDIS_REPLY_STRING) return take_refusal(request.sent, error_of(reply), receipts);
         unreplicated_.push_back(request.sent.tag);
-        confirmed_ = 0;
-        if (replicas_ > 0 || primary_) return;
+        confirming_replicas_ = 0;
+        if (required_replicas_ > 0 || primary_) return;
         break;
-      case Asked::wait:
-        take_wait(reply);
+      case CommandKind::wait:
+        handle_wait_reply(reply);
         if (primary_) return;
         break;
-      case Asked::stats:
-        info_ = info_in(reply);
+      case CommandKind::stats:
+        info_text_ = info_in(reply);
         return;
-      case Asked::replication:
-        follow_primary(read_primary(info_.append(info_in(reply))));
+      case CommandKind::replication:
+        follow_primary(read_primary(info_text_.append(info_in(reply))));
     }
     is_checking_replication_ = false;
     // Only this connection can ask for its entries again: WAIT speaks of the writes of the client that sends it.
-    if (!enough_replicas(confirmed_, replicas_)) look_for_failover();
-    stall_ = enough_replicas(confirmed_, replicas_) ? "" : shortfall();
-    if (stall_.empty())
+    if (!enough_replicas(confirming_replicas_, required_replicas_)) throw_if_failover_suspected();
+    replication_failure_ = enough_replicas(confirming_replicas_, required_replicas_) ? "" : too_few_replicas_text();
+    if (replication_failure_.empty())
       for (const std::size_t tag : std::exchange(unreplicated_, {})) receipts.push_back({tag});
-    answer_due_ = Countdown{wait_ + settings_.timeout / 2};
+    answer_deadline_ = Countdown{wait_command_timeout_ + settings_.timeout / 2};
   }
 
-  void take_wait(const redisReply& reply) {
+  void handle_wait_reply(const redisReply& reply) {
     if (starts_with_any(error_of(reply), {"NOPERM", "ERR unknown"}))
       throw TransportError("no replica can confirm without WAIT; allow it, or write replicas=0: " + error_of(reply));
     if (reply.type != REDIS_REPLY_INTEGER) throw TransportError("WAIT has failed: " + error_of(reply));
-    confirmed_ = reply.integer;
+    confirming_replicas_ = reply.integer;
   }
 
   void follow_primary(const std::optional<Primary>& now) {
     if (now == primary_) return;
-    if (!now || info_field(info_, "role") != "master") throw TransportError("INFO no longer shows it as the primary");
-    replicas_ = all_replicas(settings_, host_, now);
+    if (!now || info_field(info_text_, "role") != "master")
+      throw TransportError("INFO no longer shows it as the primary");
+    required_replicas_ = all_replicas(settings_, host_, now);
     primary_ = now;
   }
 
   /// A replica that does not confirm may have been promoted. Throws if it looks so.
-  void look_for_failover() {
+  void throw_if_failover_suspected() {
     if (!fixed_replicas(settings_))
-      replicas_ = all_replicas(settings_, host_,
-                               primary_ ? primary_ : count_replicas(*std::make_unique<Connection>(settings_, host_)));
+      required_replicas_ = all_replicas(
+          settings_, host_, primary_ ? primary_ : count_replicas(*std::make_unique<Connection>(settings_, host_)));
     else if (has_other_primary(settings_, host_))
-      throw TransportError(shortfall() + ", and another of the URL's hosts is a primary too");
+      throw TransportError(too_few_replicas_text() + ", and another of the URL's hosts is a primary too");
   }
 
   void take_refusal(const Unconfirmed& sent, const std::string& error, std::vector<Receipt>& receipts) {
@@ -214,14 +223,16 @@ class StreamProducer final : public IProducer {
   const Settings& settings_;
   Host host_;
   std::string maxlen_{std::to_string(settings_.options.integer("maxlen"))};
-  std::int64_t replicas_{fixed_replicas(settings_).value_or(0)};  ///< The number of replicas that must confirm.
-  std::int64_t confirmed_{0};       ///< The number of replicas that have every entry which is answered.
-  std::optional<Primary> primary_;  ///< It is set with `replicas=all`, if the server tells.
-  std::string info_;
-  Duration wait_{std::min<Duration>(settings_.timeout / 2, kLongestWait)};  ///< One WAIT takes so long at most.
-  bool is_checking_replication_{false};  ///< A replication check has been sent, and is not answered yet.
-  std::string stall_;                    ///< Why the last replication check failed, or empty.
-  Countdown answer_due_{Duration{0}};    ///< If it is over before the next check's answer, the primary is silent.
+  std::int64_t required_replicas_{
+      fixed_replicas(settings_).value_or(0)};  ///< The number of replicas that must confirm.
+  std::int64_t confirming_replicas_{0};        ///< The number of replicas that have every entry which is answered.
+  std::optional<Primary> primary_;             ///< It is set with `replicas=all`, if the server tells.
+  std::string info_text_;
+  Duration wait_command_timeout_{
+      std::min<Duration>(settings_.timeout / 2, kLongestWait)};  ///< One WAIT takes so long at most.
+  bool is_checking_replication_{false};     ///< A replication check has been sent, and is not answered yet.
+  std::string replication_failure_;         ///< Why the last replication check failed, or empty.
+  Countdown answer_deadline_{Duration{0}};  ///< If it is over before the next check's answer, the primary is silent.
   Connection connection_{settings_, host_};
   Command command_;
   std::deque<Request> unanswered_;

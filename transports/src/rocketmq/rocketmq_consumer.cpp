@@ -28,7 +28,7 @@ struct PendingRequest {
 };
 
 /// Tracks how far one queue has been read.
-struct Cursor {
+struct QueueCursor {
   Queue queue{};
   std::optional<std::int64_t> committed{};  ///< The broker has this offset.
   std::int64_t next{LogPlace::kOldest};     ///< All before it is acknowledged.
@@ -52,25 +52,25 @@ class Consumer final : public IConsumer {
       : settings_(settings), directory_(settings, Access::read), brokers_(settings) {}
 
   std::vector<Message> receive(Duration wait) override {
-    taken_.clear();
+    last_received_.clear();
     commit();  // The commit makes up for a commit that was put off because of a loss.
-    follow_route();
-    std::vector<Message> messages = take_unread();
+    restart_if_queues_changed();
+    std::vector<Message> messages = take_unread_messages();
     for (const Countdown time{wait}; messages.empty();) {
-      for (Cursor& cursor : cursors_) ask(cursor);
+      for (QueueCursor& cursor : cursors_) ask(cursor);
       await_answers(time.left());
-      messages = take_unread();
+      messages = take_unread_messages();
       if (time.over()) break;
     }
     if (losses_.empty()) commit();  // After a commit, losses could not be found again.
     return messages;
   }
 
-  void acknowledge() override { acknowledge_first(taken_.size()); }
+  void acknowledge() override { acknowledge_first(last_received_.size()); }
 
   void acknowledge_first(std::size_t count) override {
-    taken_.resize(std::min(count, taken_.size()));
-    for (auto& [cursor, landmark] : std::exchange(taken_, {})) {
+    last_received_.resize(std::min(count, last_received_.size()));
+    for (auto& [cursor, landmark] : std::exchange(last_received_, {})) {
       cursor->next = landmark.offset + 1;
       cursor->landmark = std::move(landmark);
     }
@@ -80,20 +80,20 @@ class Consumer final : public IConsumer {
   /// A broker closes a connection that is not used.
   void keep_alive() override {
     std::set<std::string> asked;
-    for (const Cursor& cursor : cursors_)
+    for (const QueueCursor& cursor : cursors_)
       if (asked.insert(cursor.queue.address).second) (void)committed_offset(cursor.queue);
   }
 
   [[nodiscard]] bool ready() const override {
-    return !cursors_.empty() &&
-           std::all_of(cursors_.begin(), cursors_.end(), [](const Cursor& one) { return one.at_end && one.checked; });
+    return !cursors_.empty() && std::all_of(cursors_.begin(), cursors_.end(),
+                                            [](const QueueCursor& one) { return one.at_end && one.checked; });
   }
 
   [[nodiscard]] std::string trouble() const override {
     std::set<std::string> reasons;
     for (const Queue& queue : queues_)
       if (queue.address.empty()) reasons.insert("broker " + queue.broker + " has no master");
-    for (const Cursor& cursor : cursors_)
+    for (const QueueCursor& cursor : cursors_)
       if ((cursor.pull && cursor.pull->due.over()) || (cursor.check && cursor.check->due.over()))
         reasons.insert(silence_of(cursor));
     std::string text;
@@ -104,18 +104,20 @@ class Consumer final : public IConsumer {
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
     if (cursors_.empty()) return std::nullopt;
     std::uint64_t waiting = 0;
-    for (const Cursor& cursor : cursors_)
+    for (const QueueCursor& cursor : cursors_)
       if (cursor.end > cursor.next) waiting += static_cast<std::uint64_t>(cursor.end - cursor.next);
-    return waiting - std::min<std::uint64_t>(waiting, taken_.size());
+    return waiting - std::min<std::uint64_t>(waiting, last_received_.size());
   }
 
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
-  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(places_, owner_); }
+  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(queue_positions_, checkpoint_owner_); }
 
  private:
   [[nodiscard]] std::string topic_name() const { return "topic '" + settings_.path + "'"; }
   [[noreturn]] void fail(const std::string& reason) const { throw TransportError(topic_name() + ": " + reason); }
-  static std::string silence_of(const Cursor& cursor) { return "broker " + cursor.queue.broker + " does not answer"; }
+  static std::string silence_of(const QueueCursor& cursor) {
+    return "broker " + cursor.queue.broker + " does not answer";
+  }
 
   std::uint32_t post(const Queue& queue, Operation operation, Fields fields) {
     fields.insert({{"consumerGroup", settings_.options.text("group")},
@@ -126,18 +128,18 @@ class Consumer final : public IConsumer {
   }
 
   /// When the queues have changed, begins anew at the committed offsets, or else at those of the checkpoint.
-  void follow_route() {
+  void restart_if_queues_changed() {
     const Directory::Entry& route = directory_.find(settings_.path);
     if (route.queues.empty()) fail(route.refusal);
     if (route.queues == queues_) return;
     queues_ = route.queues;
     cursors_.clear();
-    const LogPlaces before = places_;
+    const LogPlaces before = queue_positions_;
     for (const Queue& queue : queues_) {
       if (queue.address.empty()) continue;
       // A queue that was added since has begun at zero.
       const LogPlace unknown = before.contains(queue.broker) ? LogPlace{0} : LogPlace{};
-      const LogPlace& place = places_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
+      const LogPlace& place = queue_positions_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
       const auto committed = committed_offset(queue);
       cursors_.push_back({queue, committed, committed.value_or(place.next), place.landmark});
     }
@@ -156,9 +158,10 @@ class Consumer final : public IConsumer {
   /// A queue that has had no message is committed too, so that what is later removed from it is known as a loss.
   void commit() {
     std::vector<std::uint32_t> requests;
-    for (Cursor& cursor : cursors_) {
+    for (QueueCursor& cursor : cursors_) {
       const bool is_behind = cursor.landmark && cursor.landmark->offset < cursor.next;
-      places_[cursor.queue.broker][number_of(cursor.queue)] = {cursor.next, is_behind ? cursor.landmark : std::nullopt};
+      queue_positions_[cursor.queue.broker][number_of(cursor.queue)] = {cursor.next,
+                                                                        is_behind ? cursor.landmark : std::nullopt};
       if (cursor.checked && std::exchange(cursor.committed, cursor.next) != cursor.next)
         requests.push_back(
             post(cursor.queue, Operation::update_offset, {{"commitOffset", std::to_string(cursor.next)}}));
@@ -181,21 +184,21 @@ class Consumer final : public IConsumer {
             Countdown{kHeldAtMost + settings_.timeout}};
   }
 
-  void ask(Cursor& cursor) {
+  void ask(QueueCursor& cursor) {
     if (cursor.check) return;
     if (!cursor.pull) cursor.pull = pull(cursor.queue, cursor.next, settings_.in_flight, cursor.at_end);
     if (cursor.at_end && cursor.next_check.over()) check(cursor);
   }
 
   /// Checks that the landmark is still there. Without one, it shows only that the broker answers.
-  void check(Cursor& cursor) {
+  void check(QueueCursor& cursor) {
     cursor.next_check = Countdown{kBetweenChecks};
     cursor.check = pull(cursor.queue, cursor.landmark ? cursor.landmark->offset : cursor.next, 1, false);
   }
 
   void await_answers(Duration wait) {
     Remoting::Responses responses = brokers_.exchange(wait);
-    const auto answer_to = [&](const Cursor& cursor, std::optional<PendingRequest>& asked) -> Response* {
+    const auto answer_to = [&](const QueueCursor& cursor, std::optional<PendingRequest>& asked) -> Response* {
       const auto found = asked ? responses.find(asked->id) : responses.end();
       if (found == responses.end()) {
         if (asked && asked->give_up.over()) fail(silence_of(cursor));
@@ -208,14 +211,14 @@ class Consumer final : public IConsumer {
       asked.reset();
       return &found->second;
     };
-    for (Cursor& cursor : cursors_) {
-      if (const Response* response = answer_to(cursor, cursor.check)) take_check(cursor, *response);
-      if (Response* response = answer_to(cursor, cursor.pull)) take_pull(cursor, *response);
+    for (QueueCursor& cursor : cursors_) {
+      if (const Response* response = answer_to(cursor, cursor.check)) handle_landmark_response(cursor, *response);
+      if (Response* response = answer_to(cursor, cursor.pull)) handle_pull_response(cursor, *response);
     }
     if (ready()) has_reported_recreation_ = false;
   }
 
-  void take_pull(Cursor& cursor, Response& response) {
+  void handle_pull_response(QueueCursor& cursor, Response& response) {
     const std::int64_t oldest = offset_in(response, "minOffset");
     const bool vouched_for = cursor.committed || cursor.landmark;
     cursor.end = offset_in(response, "maxOffset");
@@ -232,35 +235,35 @@ class Consumer final : public IConsumer {
     if (!cursor.checked) check(cursor);
   }
 
-  void take_check(Cursor& cursor, const Response& response) {
+  void handle_landmark_response(QueueCursor& cursor, const Response& response) {
     std::string_view body = response.body;
     if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
       cursor.landmark.reset();  // The landmark is gone with all before it, so nothing can be skipped.
-    else if (body.empty() || take_from(cursor, body).message.position != cursor.landmark->position)
+    else if (body.empty() || decode_next_message(cursor, body).message.position != cursor.landmark->position)
       return restart_from_beginning(cursor);
     cursor.checked = true;
   }
 
-  void restart_from_beginning(Cursor& cursor) {
+  void restart_from_beginning(QueueCursor& cursor) {
     cursor = {cursor.queue, cursor.committed};
     if (!std::exchange(has_reported_recreation_, true)) losses_.push_back(loss_of_topic(settings_.path));
   }
 
-  static Pulled take_from(const Cursor& cursor, std::string_view& bytes) {
-    Pulled next = take_message(bytes);
+  static PulledMessage decode_next_message(const QueueCursor& cursor, std::string_view& bytes) {
+    PulledMessage next = take_message(bytes);
     next.message.id += '-' + cursor.queue.broker;
     next.message.position = next.message.id;
     return next;
   }
 
-  std::vector<Message> take_unread() {
+  std::vector<Message> take_unread_messages() {
     std::vector<Message> messages;
     std::size_t bytes = 0;
-    for (Cursor& cursor : cursors_) {
+    for (QueueCursor& cursor : cursors_) {
       std::string_view rest = cursor.unread;
       while (cursor.checked && !rest.empty() && messages.size() < settings_.in_flight && bytes < kMostReceived) {
-        Pulled next = take_from(cursor, rest);
-        taken_.emplace_back(&cursor, Landmark{static_cast<std::int64_t>(next.offset), next.message.position});
+        PulledMessage next = decode_next_message(cursor, rest);
+        last_received_.emplace_back(&cursor, Landmark{static_cast<std::int64_t>(next.offset), next.message.position});
         bytes += next.message.body.size();
         messages.push_back(std::move(next.message));
       }
@@ -272,11 +275,11 @@ class Consumer final : public IConsumer {
   const Settings& settings_;
   Directory directory_;
   Remoting brokers_;
-  std::string owner_{settings_.options.text("group") + ' ' + settings_.path};
-  LogPlaces places_{places_of(settings_.checkpoint, owner_)};
+  std::string checkpoint_owner_{settings_.options.text("group") + ' ' + settings_.path};
+  LogPlaces queue_positions_{places_of(settings_.checkpoint, checkpoint_owner_)};
   std::vector<Queue> queues_;
-  std::vector<Cursor> cursors_;
-  std::vector<std::pair<Cursor*, Landmark>> taken_;  ///< the messages of the last receive()
+  std::vector<QueueCursor> cursors_;
+  std::vector<std::pair<QueueCursor*, Landmark>> last_received_;  ///< the messages of the last receive()
   std::vector<Loss> losses_;
   bool has_reported_recreation_{false};  ///< The flag keeps each queue from reporting the same recreated topic.
 };

@@ -40,7 +40,8 @@ class Producer final : public IProducer {
     const Directory::Entry& route = directory_.find(message.topic);
     const std::size_t count = route.queues.size();
     if (count == 0) return refuse(sent, Receipt::Kind::no_topic, route.refusal);
-    const Queue& queue = route.queues[message.key.empty() ? turn_++ % count : queue_of_key(message.key, count)];
+    const Queue& queue =
+        route.queues[message.key.empty() ? round_robin_counter_++ % count : queue_of_key(message.key, count)];
     const auto lacks_master = [](const Queue& one) { return one.address.empty(); };
     if (lacks_master(queue)) {  // in another queue it could overtake those of its key
       const bool all_do = std::all_of(route.queues.begin(), route.queues.end(), lacks_master);
@@ -86,7 +87,7 @@ class Producer final : public IProducer {
   Remoting brokers_;
   std::unordered_map<std::uint32_t, Unconfirmed> unconfirmed_;  ///< by request
   std::vector<Receipt> refusals_;
-  std::size_t turn_{0};
+  std::size_t round_robin_counter_{0};
 };
 
 }  // namespace

@@ -32,7 +32,7 @@ constexpr std::size_t kMostQueues = 65536;
 
 [[noreturn]] void malformed() { throw TransportError("the answer is not RocketMQ's remoting protocol"); }
 
-std::string_view cut(std::string_view& bytes, std::size_t size) {
+std::string_view consume_bytes(std::string_view& bytes, std::size_t size) {
   if (size > bytes.size()) malformed();
   const std::string_view front = bytes.substr(0, size);
   bytes.remove_prefix(size);
@@ -40,15 +40,15 @@ std::string_view cut(std::string_view& bytes, std::size_t size) {
 }
 
 template <class Number>
-Number cut_number(std::string_view& bytes) {
+Number consume_big_endian(std::string_view& bytes) {
   std::uint64_t number = 0;
-  for (const char byte : cut(bytes, sizeof(Number))) number = number << 8U | static_cast<unsigned char>(byte);
+  for (const char byte : consume_bytes(bytes, sizeof(Number))) number = number << 8U | static_cast<unsigned char>(byte);
   return static_cast<Number>(number);
 }
 
 template <class Size>
-std::string_view cut_sized(std::string_view& bytes) {
-  return cut(bytes, cut_number<Size>(bytes));
+std::string_view consume_length_prefixed(std::string_view& bytes) {
+  return consume_bytes(bytes, consume_big_endian<Size>(bytes));
 }
 
 template <class Number>
@@ -57,12 +57,12 @@ void put_number(std::size_t number, std::string& out) {
 }
 
 template <class Size>
-void put_sized(std::string_view text, std::string& out) {
+void put_length_prefixed(std::string_view text, std::string& out) {
   put_number<Size>(text.size(), out);
   out += text;
 }
 
-std::uint32_t whole(const nlohmann::json& number) {
+std::uint32_t integer_of_json(const nlohmann::json& number) {
   if (!number.is_number_integer()) malformed();
   return number.get<std::uint32_t>();
 }
@@ -70,24 +70,24 @@ std::uint32_t whole(const nlohmann::json& number) {
 /// read_json_header() and read_binary_header() return the header's flags.
 std::uint32_t read_json_header(std::string_view text, Response& response) try {
   const auto header = nlohmann::json::parse(text);
-  response.id = whole(header.at("opaque"));
-  response.code = static_cast<Code>(whole(header.at("code")));
+  response.id = integer_of_json(header.at("opaque"));
+  response.code = static_cast<Code>(integer_of_json(header.at("code")));
   response.remark = header.value("remark", "");
   response.fields = header.value("extFields", Fields{});
-  return whole(header.at("flag"));
+  return integer_of_json(header.at("flag"));
 } catch (const nlohmann::json::exception&) {
   malformed();
 }
 
 std::uint32_t read_binary_header(std::string_view header, Response& response) {
-  response.code = static_cast<Code>(cut_number<std::uint16_t>(header));
-  cut(header, 1 + 2);  // language, version
-  response.id = cut_number<std::uint32_t>(header);
-  const auto flags = cut_number<std::uint32_t>(header);
-  response.remark = cut_sized<std::uint32_t>(header);
-  for (std::string_view fields = cut_sized<std::uint32_t>(header); !fields.empty();) {
-    const std::string_view name = cut_sized<std::uint16_t>(fields);
-    response.fields.emplace(name, cut_sized<std::uint32_t>(fields));
+  response.code = static_cast<Code>(consume_big_endian<std::uint16_t>(header));
+  consume_bytes(header, 1 + 2);  // language, version
+  response.id = consume_big_endian<std::uint32_t>(header);
+  const auto flags = consume_big_endian<std::uint32_t>(header);
+  response.remark = consume_length_prefixed<std::uint32_t>(header);
+  for (std::string_view fields = consume_length_prefixed<std::uint32_t>(header); !fields.empty();) {
+    const std::string_view name = consume_length_prefixed<std::uint16_t>(fields);
+    response.fields.emplace(name, consume_length_prefixed<std::uint32_t>(fields));
   }
   return flags;
 }
@@ -96,10 +96,11 @@ std::uint32_t read_binary_header(std::string_view header, Response& response) {
 std::string with_quoted_keys(std::string_view text) {
   std::string json;
   while (!text.empty()) {
-    json += cut(text, 1);
+    json += consume_bytes(text, 1);
     if (json.back() != '{' && json.back() != ',') continue;
     const std::size_t digits = text.find_first_not_of("0123456789");
-    if (digits > 0 && digits < text.size() && text[digits] == ':') json.append("\"").append(cut(text, digits)) += '"';
+    if (digits > 0 && digits < text.size() && text[digits] == ':')
+      json.append("\"").append(consume_bytes(text, digits)) += '"';
   }
   return json;
 }
@@ -172,17 +173,17 @@ void sign(Request& request, const std::string& access_key, std::string_view secr
 void append_frame(const Request& request, std::uint32_t id, std::string& out) {
   std::string fields;
   for (const auto& [name, value] : request.fields) {
-    put_sized<std::uint16_t>(name, fields);
-    put_sized<std::uint32_t>(value, fields);
+    put_length_prefixed<std::uint16_t>(name, fields);
+    put_length_prefixed<std::uint32_t>(value, fields);
   }
   std::string header;
   put_number<std::uint16_t>(static_cast<std::size_t>(request.operation), header);
   put_number<std::uint8_t>(kLanguageCpp, header);
   put_number<std::uint16_t>(kVersion494, header);
   put_number<std::uint32_t>(id, header);
-  put_number<std::uint32_t>(0, header);  // flags
-  put_sized<std::uint32_t>("", header);  // remark
-  put_sized<std::uint32_t>(fields, header);
+  put_number<std::uint32_t>(0, header);            // flags
+  put_length_prefixed<std::uint32_t>("", header);  // remark
+  put_length_prefixed<std::uint32_t>(fields, header);
   put_number<std::uint32_t>(4 + header.size() + request.body.size(), out);
   put_number<std::uint32_t>(std::size_t{kBinaryHeader} << 24U | header.size(), out);
   out.append(header).append(request.body);
@@ -191,12 +192,12 @@ void append_frame(const Request& request, std::uint32_t id, std::string& out) {
 std::optional<Response> take_response(std::string_view& bytes) {
   while (bytes.size() >= 4) {
     std::string_view rest = bytes;
-    const auto size = cut_number<std::uint32_t>(rest);
+    const auto size = consume_big_endian<std::uint32_t>(rest);
     if (size > kLongestFrame) malformed();
     if (size > rest.size()) break;
-    std::string_view frame = cut_sized<std::uint32_t>(bytes);
-    const auto form_and_size = cut_number<std::uint32_t>(frame);
-    const std::string_view header = cut(frame, form_and_size & 0xFFFFFFU);
+    std::string_view frame = consume_length_prefixed<std::uint32_t>(bytes);
+    const auto form_and_size = consume_big_endian<std::uint32_t>(frame);
+    const std::string_view header = consume_bytes(frame, form_and_size & 0xFFFFFFU);
     const auto read_header = form_and_size >> 24U == kJsonHeader ? read_json_header : read_binary_header;
     Response response{.body = std::string{frame}};
     if ((read_header(header, response) & kIsResponse) != 0) return response;
@@ -211,9 +212,9 @@ std::vector<Queue> queues_of(std::string_view route, Access access) try {
     masters[broker.at("brokerName").get<std::string>()] = broker.at("brokerAddrs").value("0", "");
   std::map<std::string, std::uint32_t> counts;
   for (const auto& part : json.at("queueDatas"))
-    if ((whole(part.at("perm")) & static_cast<unsigned>(access)) != 0)
+    if ((integer_of_json(part.at("perm")) & static_cast<unsigned>(access)) != 0)
       counts[part.at("brokerName").get<std::string>()] =
-          whole(part.at(access == Access::write ? "writeQueueNums" : "readQueueNums"));
+          integer_of_json(part.at(access == Access::write ? "writeQueueNums" : "readQueueNums"));
   std::vector<Queue> queues;
   for (const auto& [broker, count] : counts) {
     if (count > kMostQueues - queues.size() || broker.size() + masters[broker].size() > 512) malformed();
@@ -227,10 +228,11 @@ std::vector<Queue> queues_of(std::string_view route, Access access) try {
 std::size_t queue_of_key(std::string_view key, std::size_t count) {
   std::uint32_t hash = 0;  // String.hashCode(), which is over UTF-16
   while (!key.empty()) {
-    const auto first = cut_number<std::uint8_t>(key);
+    const auto first = consume_big_endian<std::uint8_t>(key);
     const int length = std::countl_one(first);
     std::uint32_t point = first & (0x7FU >> length);
-    for (int at = 1; at < length && !key.empty(); ++at) point = point << 6U | (cut_number<std::uint8_t>(key) & 0x3FU);
+    for (int at = 1; at < length && !key.empty(); ++at)
+      point = point << 6U | (consume_big_endian<std::uint8_t>(key) & 0x3FU);
     if (point > 0xFFFF) {
       hash = 31 * hash + 0xD800 + ((point - 0x10000) >> 10U);
       point = 0xDC00 + (point & 0x3FFU);
@@ -257,23 +259,26 @@ std::optional<std::string> properties_of(const Message& message) {
   return text;
 }
 
-Pulled take_message(std::string_view& bytes) {
-  std::string_view record = cut(bytes, cut_number<std::uint32_t>(bytes) - 4U);  // the size counts itself
-  const auto magic = cut_number<std::uint32_t>(record);
+PulledMessage take_message(std::string_view& bytes) {
+  std::string_view record =
+      consume_bytes(bytes, consume_big_endian<std::uint32_t>(bytes) - 4U);  // the size counts itself
+  const auto magic = consume_big_endian<std::uint32_t>(record);
   if (magic != kMagic && magic != kMagicOfLongTopic) malformed();
-  cut(record, 4 + 4 + 4);  // checksum, queue, the producer's flag
-  Pulled pulled{.offset = cut_number<std::uint64_t>(record)};
-  const auto place_in_log = cut_number<std::uint64_t>(record);
-  const auto flags = cut_number<std::uint32_t>(record);
+  consume_bytes(record, 4 + 4 + 4);  // checksum, queue, the producer's flag
+  PulledMessage pulled{.offset = consume_big_endian<std::uint64_t>(record)};
+  const auto place_in_log = consume_big_endian<std::uint64_t>(record);
+  const auto flags = consume_big_endian<std::uint32_t>(record);
   const auto host_size = [&](std::uint32_t ipv6) { return (flags & ipv6) != 0 ? 20U : 8U; };
-  cut(record, 8 + host_size(kBornOnIpv6));  // when and where it was made
+  consume_bytes(record, 8 + host_size(kBornOnIpv6));  // when and where it was made
   Message& message = pulled.message;
-  message.id = std::to_string(place_in_log) + '-' + std::to_string(cut_number<std::uint64_t>(record));  // time stored
-  cut(record, host_size(kStoredOnIpv6) + 4 + 8);  // the broker, redeliveries, transaction
-  const std::string_view body = cut_sized<std::uint32_t>(record);
+  message.id =
+      std::to_string(place_in_log) + '-' + std::to_string(consume_big_endian<std::uint64_t>(record));  // time stored
+  consume_bytes(record, host_size(kStoredOnIpv6) + 4 + 8);  // the broker, redeliveries, transaction
+  const std::string_view body = consume_length_prefixed<std::uint32_t>(record);
   message.body = (flags & kCompressed) != 0 ? unpacked(body) : std::string{body};
-  message.topic = magic == kMagic ? cut_sized<std::uint8_t>(record) : cut_sized<std::uint16_t>(record);
-  for (std::string_view properties = cut_sized<std::uint16_t>(record); !properties.empty();) {
+  message.topic =
+      magic == kMagic ? consume_length_prefixed<std::uint8_t>(record) : consume_length_prefixed<std::uint16_t>(record);
+  for (std::string_view properties = consume_length_prefixed<std::uint16_t>(record); !properties.empty();) {
     std::string_view value = detail::cut_word(properties, kAfterValue);
     const std::string_view name = detail::cut_word(value, kAfterName);
     if (name == "TAGS") message.routing_key = value;

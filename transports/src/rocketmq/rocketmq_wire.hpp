@@ -88,12 +88,12 @@ enum class Access : unsigned { write = 2, read = 4 };
 /// Encodes headers, tag and id as a message's properties. Returns nullopt if the format can't hold them.
 [[nodiscard]] std::optional<std::string> properties_of(const Message& message);
 
-struct Pulled {
+struct PulledMessage {
   Message message{};
   std::uint64_t offset{0};
 };
 
 /// Cuts off the first message of a pull's body. What zlib can't unpack stays as it is.
-[[nodiscard]] Pulled take_message(std::string_view& bytes);
+[[nodiscard]] PulledMessage take_message(std::string_view& bytes);
 
 }  // namespace waybill::brokers::rocketmq

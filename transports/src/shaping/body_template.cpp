@@ -42,7 +42,7 @@ constexpr std::array<std::string_view, 12> kTemplateNames{
 enum class MarkupPlace { text, attribute, comment, cdata };
 
 /// The template's own text in front of the value decides its place.
-MarkupPlace place_behind(std::string_view markup) {
+MarkupPlace markup_context_after(std::string_view markup) {
   const auto is_within = [markup](std::string_view opening, std::string_view closing) {
     const std::size_t at = markup.rfind(opening);
     return at != std::string_view::npos && markup.find(closing, at) == std::string_view::npos;
@@ -155,7 +155,7 @@ class TemplateReader {
     const bool is_inverted = node.tag.type == TagType::section_begin_inverted;
     const bool in_string = state_.inside();
     const std::string number = add_tag(node, in_value);
-    if (is_inverted) inverted_.insert(node.tag.name);
+    if (is_inverted) inverted_section_names_.insert(node.tag.name);
     numbered += (is_inverted ? "\1^" : "\1#") + number + "\2";
     read(node, depth + 1, in_value || !is_inverted);
     numbered += "\1/" + number + "\2";
@@ -177,7 +177,7 @@ class TemplateReader {
            "an event has no '" + first + "'; did you mean " + (near.empty() ? "payload." + name : near) + "?");
     }
     const std::size_t length = node.tag.section_text ? node.tag.section_text->size() : 0;
-    const MarkupPlace place = is_json_ ? MarkupPlace::text : place_behind(numbered);
+    const MarkupPlace place = is_json_ ? MarkupPlace::text : markup_context_after(numbered);
     tags.push_back({node.tag.type, std::move(parts), state_.inside(), place, kStepCost + name.size() + length});
     return std::to_string(tags.size() - 1);
   }
@@ -201,7 +201,7 @@ class TemplateReader {
       const TagType type = node.tag.type;
       if (node.is_text()) sample.replace(node.position, node.text.size(), node.text);
       if (type == TagType::variable || type == TagType::unescaped_variable) sample[node.position] = '0';
-      if (type == TagType::section_begin ? !inverted || !inverted_.contains(node.tag.name) : inverted)
+      if (type == TagType::section_begin ? !inverted || !inverted_section_names_.contains(node.tag.name) : inverted)
         put_sample(node, inverted, sample);
     }
   }
@@ -210,7 +210,7 @@ class TemplateReader {
   const std::string& text_;
   bool is_json_;
   JsonStringState state_;
-  std::set<std::string> inverted_;  ///< names that have an inverted section
+  std::set<std::string> inverted_section_names_;  ///< names that have an inverted section
 };
 
 /// Presents one event as the library's source of values. It parses only the parts of the payload that are named.
@@ -220,7 +220,7 @@ class EventValues final : public mustache::basic_context<std::string> {
       : tags_(tags),
         type_(type),
         columns_(to_json(event, false)),
-        work_left_(kLongestBody + kWorkPerEventByte * (columns_.size() + event.event_payload.size())) {
+        render_budget_left_(kLongestBody + kWorkPerEventByte * (columns_.size() + event.event_payload.size())) {
     Members& root = objects_[columns_.data()];
     for (const auto& [column, value] : json_fields(columns_, columns_.size())) {
       const std::string name = column == "event_headers" ? "headers" : column;
@@ -232,22 +232,23 @@ class EventValues final : public mustache::basic_context<std::string> {
 
   const mustache::data* get(const std::string& number) const override {
     const TemplateTag& tag = tags_[std::stoul(number)];
-    spend(tag.cost);
+    spend_render_budget(tag.cost);
     const std::string_view value = find(tag.name);
-    if (tag.type == TagType::section_begin_inverted) return rounds_of(value).values.empty() ? nullptr : &yes_;
+    if (tag.type == TagType::section_begin_inverted)
+      return section_items_of(value).values.empty() ? nullptr : &true_value_;
     if (tag.type == TagType::section_begin) {
-      section_ = {&rounds_of(value), tag.cost};
+      section_ = {&section_items_of(value), tag.cost};
       return &section_.rounds->list;
     }
     const std::string text = written(value, tag);
-    spend(std::max(text.size(), value.size()));
+    spend_render_budget(std::max(text.size(), value.size()));
     text_ = mustache::data{text};
     return &text_;
   }
 
   void push(const mustache::data* round) override {
-    spend(section_.cost);
-    const Rounds& rounds = *section_.rounds;
+    spend_render_budget(section_.cost);
+    const SectionItems& rounds = *section_.rounds;
     frames_.push_back({rounds.values[static_cast<std::size_t>(round - rounds.list.list_value().data())], section_});
   }
 
@@ -261,12 +262,12 @@ class EventValues final : public mustache::basic_context<std::string> {
  private:
   using Members = std::map<std::string, std::string_view>;
   /// Holds the items of a section: the library walks `list`, whose items stand for `values`.
-  struct Rounds {
+  struct SectionItems {
     std::vector<std::string_view> values;
     mustache::data list{mustache::data::type::list};
   };
   struct Section {
-    const Rounds* rounds{nullptr};
+    const SectionItems* rounds{nullptr};
     std::size_t cost{0};
   };
   struct Frame {
@@ -274,9 +275,9 @@ class EventValues final : public mustache::basic_context<std::string> {
     Section section;
   };
 
-  void spend(std::size_t work) const {
-    if (work > work_left_) throw InvalidEvent("", "template: this event takes too much work to render");
-    work_left_ -= work;
+  void spend_render_budget(std::size_t work) const {
+    if (work > render_budget_left_) throw InvalidEvent("", "template: this event takes too much work to render");
+    render_budget_left_ -= work;
   }
 
   /// Returns "" if there is no such member.
@@ -284,7 +285,7 @@ class EventValues final : public mustache::basic_context<std::string> {
     if (!object.starts_with('{')) return {};
     const auto [members, is_new] = objects_.try_emplace(object.data());
     if (is_new) {
-      spend(object.size());
+      spend_render_budget(object.size());
       for (const auto& [key, value] : json_fields(object, object.size())) members->second[key] = detail::trim(value);
     }
     const auto found = members->second.find(name);
@@ -301,15 +302,15 @@ class EventValues final : public mustache::basic_context<std::string> {
     return value;
   }
 
-  const Rounds& rounds_of(std::string_view value) const {
-    const auto [found, is_new] = rounds_.try_emplace(value.data());
-    Rounds& rounds = found->second;
+  const SectionItems& section_items_of(std::string_view value) const {
+    const auto [found, is_new] = section_items_.try_emplace(value.data());
+    SectionItems& rounds = found->second;
     if (!is_new || value.empty() || value == "null" || value == "false" || value == "\"\"") return rounds;
     rounds.values = value.starts_with('[') ? split_array(value, value.size()) : std::vector{value};
-    spend(value.size() + kStepCost * rounds.values.size());
+    spend_render_budget(value.size() + kStepCost * rounds.values.size());
     for (std::string_view& element : rounds.values) {
       element = detail::trim(element);
-      rounds.list.push_back(yes_);
+      rounds.list.push_back(true_value_);
     }
     return rounds;
   }
@@ -330,11 +331,11 @@ class EventValues final : public mustache::basic_context<std::string> {
   BodyType type_;
   std::string columns_;
   std::vector<Frame> frames_;
-  const mustache::data yes_{true};
+  const mustache::data true_value_{true};
   // The library's interface is const, though it asks for one value after the other.
-  mutable std::uint64_t work_left_;
+  mutable std::uint64_t render_budget_left_;
   mutable std::map<const char*, Members> objects_;  ///< The key is where their text begins.
-  mutable std::map<const char*, Rounds> rounds_;
+  mutable std::map<const char*, SectionItems> section_items_;
   mutable Section section_;      ///< The rounds of this section begin next.
   mutable mustache::data text_;  ///< The last value that was asked for.
 };

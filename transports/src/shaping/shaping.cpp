@@ -79,19 +79,19 @@ class ShapingSender final : public ForwardingSender {
 
   void abandon() noexcept override {
     ForwardingSender::abandon();
-    under_way_.clear();
-    growth_ = 0;
+    shaped_in_flight_.clear();
+    added_payload_bytes_ = 0;
   }
 
  private:
-  struct Shaped : BegunEvent {
+  struct ShapedEvent : BegunEvent {
     BegunEvent* original{nullptr};
     Event copy{};
     std::size_t growth{0};
   };
 
   BegunEvent* begin_next() override {
-    while (growth_ <= kMostBatchGrowth) {
+    while (added_payload_bytes_ <= kMostBatchGrowth) {
       BegunEvent* next = ForwardingSender::begin_next();
       if (next == nullptr) break;
       try {
@@ -104,8 +104,8 @@ class ShapingSender final : public ForwardingSender {
   }
 
   BegunEvent* begin_follower(BegunEvent& last) override {
-    if (growth_ > kMostBatchGrowth) return nullptr;
-    BegunEvent* next = ForwardingSender::begin_follower(*static_cast<Shaped&>(last).original);
+    if (added_payload_bytes_ > kMostBatchGrowth) return nullptr;
+    BegunEvent* next = ForwardingSender::begin_follower(*static_cast<ShapedEvent&>(last).original);
     try {
       return next == nullptr ? nullptr : shaped(*next);
     } catch (const InvalidEvent&) {
@@ -123,27 +123,27 @@ class ShapingSender final : public ForwardingSender {
   BegunEvent* shaped(BegunEvent& original) {
     Event copy = shape_.apply(*original.event);
     const std::size_t size = copy.event_payload.size();
-    Shaped& one = under_way_[&original];
+    ShapedEvent& one = shaped_in_flight_[&original];
     one = {{&one.copy, original.budget},
            &original,
            std::move(copy),
            size - std::min(size, original.event->event_payload.size())};
-    growth_ += one.growth;
+    added_payload_bytes_ += one.growth;
     return &one;
   }
 
   /// Returns the window's own delivery.
   BegunEvent& forget(BegunEvent& delivery) {
-    const auto& one = static_cast<Shaped&>(delivery);
+    const auto& one = static_cast<ShapedEvent&>(delivery);
     BegunEvent& original = *one.original;
-    growth_ -= one.growth;
-    under_way_.erase(&original);
+    added_payload_bytes_ -= one.growth;
+    shaped_in_flight_.erase(&original);
     return original;
   }
 
   PayloadShape& shape_;
-  std::unordered_map<const BegunEvent*, Shaped> under_way_;
-  std::size_t growth_{0};  ///< How many bytes larger the payloads under way are than the stored ones.
+  std::unordered_map<const BegunEvent*, ShapedEvent> shaped_in_flight_;
+  std::size_t added_payload_bytes_{0};  ///< How many bytes larger the payloads under way are than the stored ones.
 };
 
 class ShapingTransport final : public ITransport {

@@ -1,5 +1,6 @@
 #pragma once
-// Shaping works with any transport, which then gets events whose payload `fields` and `template` have rewritten.
+// "Shaping" rewrites an event's payload before it is sent, as the URL options `fields` and `template` say. These
+// functions add it to any transport.
 
 #include "waybill/transports/builtin.hpp"
 

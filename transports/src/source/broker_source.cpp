@@ -1,4 +1,5 @@
-// The loop of every source, whether it reads a broker or a database's log.
+// The main loop of a source, which copies messages from a broker, or rows from a database's log, into the store. It
+// receives a batch, stores it, and only then acknowledges it.
 
 #include <algorithm>
 #include <atomic>
@@ -88,9 +89,9 @@ class BrokerSource final : public IEventSource {
   void open_consumer() {
     std::string reader;
     access_metadata([&] { reader = store_origin(sink_.plain_store()); });
-    access_metadata([&] { place_ = read_source_place(sink_.plain_store(), sink_.source()); });
-    wanted_bytes_ = place_.wanted_bytes;
-    consumer_ = kind_.open(sink_, context_, std::move(reader), place_.checkpoint);
+    access_metadata([&] { stored_position_ = read_source_place(sink_.plain_store(), sink_.source()); });
+    last_refused_bytes_ = stored_position_.wanted_bytes;
+    consumer_ = kind_.open(sink_, context_, std::move(reader), stored_position_.checkpoint);
     is_open_ = true;
     update_room();
   }
@@ -134,7 +135,7 @@ class BrokerSource final : public IEventSource {
       acknowledge_stored();
       throw;
     }
-    wanted_bytes_ = 0;
+    last_refused_bytes_ = 0;
     update_room();
     health_.wait_for(kind_.peer);
     consumer_->acknowledge();
@@ -146,7 +147,7 @@ class BrokerSource final : public IEventSource {
   /// caller can rethrow the store's error.
   void acknowledge_stored() noexcept {
     try {
-      wanted_bytes_ = sink_.refused_bytes();
+      last_refused_bytes_ = sink_.refused_bytes();
       consumer_->set_room(0);
       if (sink_.kept() > 0) consumer_->acknowledge_first(sink_.kept());
       save_progress();
@@ -156,13 +157,14 @@ class BrokerSource final : public IEventSource {
   }
 
   void update_room() {
-    room_ = sink_.room(wanted_bytes_);
-    consumer_->set_room(room_);
+    store_capacity_left_ = sink_.room(last_refused_bytes_);
+    consumer_->set_room(store_capacity_left_);
   }
 
   [[nodiscard]] std::string source_trouble() const {
     const std::string trouble = consumer_->trouble();
-    return trouble.empty() || room_ > 0 ? trouble : "the store is full (max_events or max_bytes); " + trouble;
+    return trouble.empty() || store_capacity_left_ > 0 ? trouble
+                                                       : "the store is full (max_events or max_bytes); " + trouble;
   }
 
   /// Publishes the counts, and stores the losses and the checkpoint. The losses are stored first: after a crash between
@@ -178,8 +180,8 @@ class BrokerSource final : public IEventSource {
       log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
       access_metadata([&] { record_loss(sink_.plain_store(), sink_.source(), loss.count, loss.reason); });
     }
-    const SourcePlace place{consumer_->checkpoint(), wanted_bytes_};
-    if (place != std::exchange(place_, place))
+    const SourcePlace place{consumer_->checkpoint(), last_refused_bytes_};
+    if (place != std::exchange(stored_position_, place))
       access_metadata([&] { write_source_place(sink_.plain_store(), sink_.source(), place); });
   }
 
@@ -227,7 +229,7 @@ class BrokerSource final : public IEventSource {
 
   void announce() {
     const bool has_recovered = health_.report("", consumer_->lag(), measured_lag());
-    if (!std::exchange(is_announced_, true) || has_recovered) log_(LogLevel::info, "consuming " + kind_.shown);
+    if (!std::exchange(has_logged_start_, true) || has_recovered) log_(LogLevel::info, "consuming " + kind_.shown);
     backoff_.reset();
   }
 
@@ -238,12 +240,12 @@ class BrokerSource final : public IEventSource {
   const LogSink& log_{context_.log};
   MessageSink sink_;
   std::unique_ptr<brokers::IConsumer> consumer_;
-  std::atomic<bool> is_open_{false};  ///< Other threads may now read `consumer_`.
-  SourcePlace place_;                 ///< The place as it is stored.
-  std::size_t wanted_bytes_{0};       // The size of the last event that found no room in the store, or 0.
-  std::size_t room_{SIZE_MAX};
+  std::atomic<bool> is_open_{false};   ///< Other threads may now read `consumer_`.
+  SourcePlace stored_position_;        ///< The place as it is stored.
+  std::size_t last_refused_bytes_{0};  // The size of the last event that found no room in the store, or 0.
+  std::size_t store_capacity_left_{SIZE_MAX};
   bool is_metadata_denied_{false};
-  bool is_announced_{false};
+  bool has_logged_start_{false};
   Clock::time_point quiet_since_{};
   Backoff backoff_;
   StopFlag stop_;

@@ -1,3 +1,6 @@
+// Keeps track of which events in a shared in-memory store came from one source, as ranges of ids. The source can then
+// remove exactly its own events when another relay takes over the database's log.
+
 #include "source/buffered_events.hpp"
 
 #include <sstream>

@@ -1,4 +1,6 @@
 #pragma once
+// Tracks which events in a shared in-memory store belong to one source that reads a database's log.
+//
 // When a source loses its log to another relay, it must remove its undelivered events from its store in memory. It
 // can't simply empty the store, because other sources may share it.
 

@@ -1,3 +1,6 @@
+// Applies later changes of a table's rows to delayed events, which were read from the database's log but are not due
+// yet. Only inserts are read from the log, so the table is polled for rows that were cancelled, deleted or rescheduled.
+
 #include "source/delayed_events.hpp"
 
 #include <map>
@@ -34,7 +37,7 @@ Timestamp due_without_row(const Event& event, Timestamp stored, Timestamp as_rea
 }  // namespace
 
 DelayedEvents::DelayedEvents(IEventRepository& store, const std::string& source)
-    : store_(store), metadata_name_(log_delays_name(source)), prefix_(source + LogRow::kDelayed) {
+    : store_(store), metadata_name_(log_delays_name(source)), reference_prefix_(source + LogRow::kDelayed) {
   refresh();
 }
 
@@ -42,8 +45,8 @@ void DelayedEvents::refresh() {
   is_in_use_ = is_in_use_ || !read_source_place(store_, metadata_name_).checkpoint.empty();
 }
 
-void DelayedEvents::notice(std::span<const LogEvent> rows) {
-  const auto is_delayed = [&](const LogEvent& row) { return row.reference.starts_with(prefix_); };
+void DelayedEvents::note_if_any_delayed(std::span<const LogEvent> rows) {
+  const auto is_delayed = [&](const LogEvent& row) { return row.reference.starts_with(reference_prefix_); };
   if (is_in_use_ || std::none_of(rows.begin(), rows.end(), is_delayed)) return;
   write_source_place(store_, metadata_name_, {"yes"});
   is_in_use_ = true;
@@ -111,7 +114,7 @@ DelayedEvents::Events DelayedEvents::delayed(Events events, Timestamp until) con
   std::erase_if(events, [&](const Event& one) {
     return one.publish_status != Status::pending || one.version != 0 || !one.next_retry_time ||
            *one.next_retry_time >= until || *one.next_retry_time == one.update_time ||
-           !detail::row_header(one).starts_with(prefix_);
+           !detail::row_header(one).starts_with(reference_prefix_);
   });
   return events;
 }

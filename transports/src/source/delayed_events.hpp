@@ -1,4 +1,6 @@
 #pragma once
+// Keeps delayed events, which were read from a database's log but are not due yet, in step with their rows.
+//
 // Until a delayed event is due, the application may cancel or delete its row, or change its due time. The source reads
 // only inserts from the log, so it has to poll the table for such changes, and apply them to the event in its store.
 
@@ -26,7 +28,7 @@ class DelayedEvents {
   /// Learns whether another relay has stored delayed events meanwhile.
   void refresh();
   /// Notes whether one of the rows is delayed. Call it before the rows are stored.
-  void notice(std::span<const LogEvent> rows);
+  void note_if_any_delayed(std::span<const LogEvent> rows);
   /// Compares the events that are due next, and a page of the others, with their rows. It does so once per
   /// kPollInterval.
   void follow(const LookUp& look_up);
@@ -50,7 +52,7 @@ class DelayedEvents {
 
   IEventRepository& store_;
   const std::string metadata_name_;
-  const std::string prefix_;  ///< How the references of this source's delayed events begin.
+  const std::string reference_prefix_;  ///< How the references of this source's delayed events begin.
   bool is_in_use_{false};
   bool has_followed_{false};  ///< follow() was called since the last hold(), so no event is postponed or overlooked.
   std::optional<std::int64_t> sweep_cursor_;

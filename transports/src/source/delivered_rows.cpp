@@ -1,3 +1,7 @@
+// Implements the option delete_after: it finds the rows of the application's table whose events have been delivered,
+// and has them deleted. DeliveredRows does so for a store that keeps its finished events, and PurgedRows for a store
+// that purges them.
+
 #include "source/delivered_rows.hpp"
 
 #include <algorithm>
@@ -18,7 +22,7 @@ constexpr int kRangesAtOnce = 8;
 /// second.
 constexpr Duration kUsualLongestPause = std::chrono::seconds{5};
 
-std::uint64_t distance_of(std::int64_t first, std::int64_t last) {
+std::uint64_t id_distance(std::int64_t first, std::int64_t last) {
   return static_cast<std::uint64_t>(last) - static_cast<std::uint64_t>(first);
 }
 
@@ -41,12 +45,12 @@ DeliveredRows::DeliveredRows(IEventRepository& store, const std::string& source,
     : store_(store),
       metadata_name_(log_cleaning_name(source)),
       prefix_(source + ' '),
-      age_(age),
-      least_pause_(std::max<Duration>(age / 100, std::chrono::milliseconds{500})) {}
+      delete_after_(age),
+      min_recheck_interval_(std::max<Duration>(age / 100, std::chrono::milliseconds{500})) {}
 
-bool DeliveredRows::erase_some(const EraseRows& erase) {
+bool DeliveredRows::erase_some_due_rows(const EraseRows& erase) {
   if (!has_begun_)
-    newest_ = saved_checkpoint_ =
+    highest_scanned_id_ = saved_checkpoint_ =
         detail::parse_number<std::int64_t>(read_source_place(store_, metadata_name_).checkpoint);
   has_begun_ = true;
   const bool has_new = scan_new_events(erase);
@@ -54,7 +58,8 @@ bool DeliveredRows::erase_some(const EraseRows& erase) {
   for (int count = 0; count < kRangesAtOnce && has_due && (count == 0 || !failure_); ++count)
     has_due = rescan_due_range(erase);
   join_ranges();
-  if (const auto done = waiting_.empty() ? newest_ : waiting_.front().first - 1; done != saved_checkpoint_) {
+  if (const auto done = waiting_ranges_.empty() ? highest_scanned_id_ : waiting_ranges_.front().first - 1;
+      done != saved_checkpoint_) {
     write_source_place(store_, metadata_name_, {std::to_string(*done)});
     saved_checkpoint_ = done;
   }
@@ -63,23 +68,23 @@ bool DeliveredRows::erase_some(const EraseRows& erase) {
 }
 
 void DeliveredRows::hurry() {
-  for (Range& range : waiting_) range.due = {};
+  for (Range& range : waiting_ranges_) range.due = {};
 }
 
 /// Deletes the rows of those events that are due for it. Returns the ranges of the events whose rows are left.
-DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, Duration pause,
-                                                 const EraseRows& erase) {
+DeliveredRows::Ranges DeliveredRows::erase_due_rows_of(std::span<const Event> events, Duration pause,
+                                                       const EraseRows& erase) {
   std::vector<Event> ours;
   for (const Event& event : events)
     if (detail::row_header(event).starts_with(prefix_)) ours.push_back(event);
   const Timestamp now = store_.now();
   std::vector<Event> delivered;
   for (const Event& event : ours)
-    if (row_due(event, false, age_, now).value_or(Timestamp::max()) <= now) delivered.push_back(event);
+    if (row_due(event, false, delete_after_, now).value_or(Timestamp::max()) <= now) delivered.push_back(event);
   const std::set<std::int64_t> awaiting_subscription = owed_to_subscriptions(store_, delivered);
   std::vector<std::string> references;
   for (const Event& event : delivered)
-    if (row_due(event, awaiting_subscription.contains(event.id), age_, now) <= now)
+    if (row_due(event, awaiting_subscription.contains(event.id), delete_after_, now) <= now)
       references.push_back(detail::row_header(event));
   bool is_erased = true;
   try {
@@ -91,7 +96,7 @@ DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, 
   Ranges left;
   bool follows_waiting = false;
   for (const Event& event : ours) {
-    const std::optional<Timestamp> due = row_due(event, awaiting_subscription.contains(event.id), age_, now);
+    const std::optional<Timestamp> due = row_due(event, awaiting_subscription.contains(event.id), delete_after_, now);
     const bool waits = due && (*due > now || !is_erased);
     if (waits && !follows_waiting) left.push_back({event.id, event.id, now, Timestamp::max(), pause});
     follows_waiting = waits;
@@ -103,11 +108,12 @@ DeliveredRows::Ranges DeliveredRows::erase_among(std::span<const Event> events, 
 }
 
 bool DeliveredRows::scan_new_events(const EraseRows& erase) {
-  const std::vector<Event> events = store_.query({}, {.limit = kEventsAtOnce, .after_id = newest_, .payloads = false});
+  const std::vector<Event> events =
+      store_.query({}, {.limit = kEventsAtOnce, .after_id = highest_scanned_id_, .payloads = false});
   if (events.empty()) return false;
-  const Ranges left = erase_among(events, least_pause_, erase);
-  waiting_.insert(waiting_.end(), left.begin(), left.end());
-  newest_ = events.back().id;
+  const Ranges left = erase_due_rows_of(events, min_recheck_interval_, erase);
+  waiting_ranges_.insert(waiting_ranges_.end(), left.begin(), left.end());
+  highest_scanned_id_ = events.back().id;
   return events.size() == kEventsAtOnce;
 }
 
@@ -116,32 +122,32 @@ bool DeliveredRows::rescan_due_range(const EraseRows& erase) {
   const Timestamp now = store_.now();
   // If the clock has been set back since a range was scanned, its due time is meaningless, and it is due at once.
   const auto due_of = [&](const Range& one) { return one.seen > now + kUsualLongestPause ? Timestamp{} : one.due; };
-  const auto range = std::min_element(waiting_.begin(), waiting_.end(),
+  const auto range = std::min_element(waiting_ranges_.begin(), waiting_ranges_.end(),
                                       [&](const Range& a, const Range& b) { return due_of(a) < due_of(b); });
-  if (range == waiting_.end() || due_of(*range) > now) return false;
+  if (range == waiting_ranges_.end() || due_of(*range) > now) return false;
   const auto limit =
-      static_cast<std::size_t>(std::min<std::uint64_t>(kEventsAtOnce - 1, distance_of(range->first, range->last)) + 1);
+      static_cast<std::size_t>(std::min<std::uint64_t>(kEventsAtOnce - 1, id_distance(range->first, range->last)) + 1);
   std::vector<Event> events = store_.query({}, {.limit = limit, .after_id = range->first - 1, .payloads = false});
   std::erase_if(events, [&](const Event& event) { return event.id > range->last; });
-  const Duration longest =
-      std::max<Duration>({kUsualLongestPause, least_pause_, std::chrono::seconds{std::ssize(waiting_)}});
-  Ranges left = erase_among(events, std::min(4 * range->pause, longest), erase);
+  const Duration longest = std::max<Duration>(
+      {kUsualLongestPause, min_recheck_interval_, std::chrono::seconds{std::ssize(waiting_ranges_)}});
+  Ranges left = erase_due_rows_of(events, std::min(4 * range->pause, longest), erase);
   if (events.size() == limit && events.back().id < range->last) left.emplace_back(*range).first = events.back().id + 1;
-  waiting_.insert(waiting_.erase(range), left.begin(), left.end());
+  waiting_ranges_.insert(waiting_ranges_.erase(range), left.begin(), left.end());
   return true;
 }
 
 // Merging two ranges only costs a rescan of the events between them, so the pair with the shortest span is merged.
 void DeliveredRows::join_ranges() {
-  while (waiting_.size() > kMostRanges) {
-    const auto length = [](auto one) { return distance_of(one->first, one[1].last); };
-    auto best = waiting_.begin();
-    for (auto one = best; one + 1 != waiting_.end(); ++one)
+  while (waiting_ranges_.size() > kMostRanges) {
+    const auto length = [](auto one) { return id_distance(one->first, one[1].last); };
+    auto best = waiting_ranges_.begin();
+    for (auto one = best; one + 1 != waiting_ranges_.end(); ++one)
       if (length(one) < length(best)) best = one;
     const Range& next = best[1];
     *best = {best->first, next.last, std::max(best->seen, next.seen), std::min(best->due, next.due),
              std::min(best->pause, next.pause)};
-    waiting_.erase(best + 1);
+    waiting_ranges_.erase(best + 1);
   }
 }
 
@@ -194,7 +200,7 @@ void PurgedRows::erase_due(const EraseRows& erase) {
   for (const References& some : due_) bytes += bytes_of(some);
   for (; bytes > most_bytes_; due_.pop_front()) {
     bytes -= bytes_of(due_.front());
-    forgotten_ += due_.front().size();
+    abandoned_rows_ += due_.front().size();
   }
   if (References due = take_due_rows(); !due.empty()) due_.push_front(std::move(due));
   try {

@@ -34,10 +34,10 @@ class DeliveredRows {
   DeliveredRows(IEventRepository& store, const std::string& source, Duration age);
 
   /// Deletes some of the rows that are due. Returns whether there may be more.
-  bool erase_some(const EraseRows& erase);
-  /// Makes the next calls of erase_some() check all waiting ranges, without the usual pauses.
+  bool erase_some_due_rows(const EraseRows& erase);
+  /// Makes the next calls of erase_some_due_rows() check all waiting ranges, without the usual pauses.
   void hurry();
-  [[nodiscard]] std::size_t waiting_ranges() const noexcept { return waiting_.size(); }
+  [[nodiscard]] std::size_t waiting_ranges() const noexcept { return waiting_ranges_.size(); }
 
  private:
   /// Events with ids from `first` to `last`, some of whose rows have to wait.
@@ -50,7 +50,7 @@ class DeliveredRows {
   };
   using Ranges = std::vector<Range>;
 
-  [[nodiscard]] Ranges erase_among(std::span<const Event> events, Duration pause, const EraseRows& erase);
+  [[nodiscard]] Ranges erase_due_rows_of(std::span<const Event> events, Duration pause, const EraseRows& erase);
   [[nodiscard]] bool scan_new_events(const EraseRows& erase);
   [[nodiscard]] bool rescan_due_range(const EraseRows& erase);
   void join_ranges();
@@ -58,13 +58,14 @@ class DeliveredRows {
   IEventRepository& store_;
   const std::string metadata_name_;
   const std::string prefix_;
-  const Duration age_;
-  const Duration least_pause_;
+  const Duration delete_after_;
+  const Duration min_recheck_interval_;
   bool has_begun_{false};
-  std::optional<std::int64_t> newest_;            ///< The events up to this id have been scanned at least once.
+  std::optional<std::int64_t> highest_scanned_id_;  ///< The events up to this id have been scanned at least once.
   std::optional<std::int64_t> saved_checkpoint_;  ///< The store's metadata entry says that no row waits up to this id.
-  Ranges waiting_;                                ///< The ranges are sorted by id.
-  std::optional<StorageError> failure_;  ///< An error of EraseRows, which erase_some() throws after its other work.
+  Ranges waiting_ranges_;                         ///< The ranges are sorted by id.
+  std::optional<StorageError>
+      failure_;  ///< An error of EraseRows, which erase_some_due_rows() throws after its other work.
 };
 
 /// Finds the rows to delete for a store in memory. Thread-confined. Such a store purges each event as soon as it is
@@ -88,7 +89,7 @@ class PurgedRows {
   /// run reads them again.
   [[nodiscard]] bool holds_position() const noexcept { return !due_.empty() && is_error_transient_; }
   /// Returns how many rows were given up since the last call, for lack of memory.
-  [[nodiscard]] std::size_t take_forgotten() noexcept { return std::exchange(forgotten_, 0); }
+  [[nodiscard]] std::size_t take_abandoned_row_count() noexcept { return std::exchange(abandoned_rows_, 0); }
 
  private:
   struct Row {
@@ -106,7 +107,7 @@ class PurgedRows {
   std::vector<Row> unstored_;
   std::vector<Row> stored_;
   std::deque<References> due_;  ///< Each list is deleted on its own, so that one that fails holds up no other.
-  std::size_t forgotten_{0};
+  std::size_t abandoned_rows_{0};
   bool is_error_transient_{true};
 };
 

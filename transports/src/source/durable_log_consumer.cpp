@@ -1,4 +1,5 @@
-// Follows a log with a durable store, which keeps both the events and the position.
+// Follows a database's log (binlog or WAL) into a durable store, which keeps both the events and the position in the
+// log.
 
 #include "source/log_consumer.hpp"
 #include "source/undelivered.hpp"
@@ -13,7 +14,7 @@ namespace {
 /// earlier position, up to which all events are delivered. Another store can continue from there if this one is lost.
 class DurableLogConsumer final : public LogConsumer {
  public:
-  explicit DurableLogConsumer(Setting setting) : LogConsumer(std::move(setting), PositionKeeper::caller) {}
+  explicit DurableLogConsumer(Dependencies setting) : LogConsumer(std::move(setting), PositionKeeper::caller) {}
 
   void acknowledge() override { positions_.note_stored(); }
 
@@ -26,7 +27,7 @@ class DurableLogConsumer final : public LogConsumer {
     std::string noted;
     sink().retry([&] { noted = read_source_place(sink().plain_store(), metadata_name_).checkpoint; });
     sink().retry([&] { delayed.refresh(); });
-    positions_.note_was_read(noted);
+    positions_.on_metadata_read(noted);
   }
 
   void save_if_due() override {
@@ -44,9 +45,9 @@ class DurableLogConsumer final : public LogConsumer {
 
   // The store's entry is written before the server is told. A slot that is ahead of the entry then proves a gap.
   void write_position(const std::string& position) override {
-    if (positions_.in_note() != position) {
+    if (positions_.position_in_metadata() != position) {
       sink().retry([&] { write_source_place(sink().plain_store(), metadata_name_, {position}); });
-      positions_.note_was_written(position);
+      positions_.on_metadata_written(position);
     }
     LogConsumer::write_position(position);
   }
@@ -83,7 +84,7 @@ class DurableLogConsumer final : public LogConsumer {
 
 }  // namespace
 
-std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Setting setting) {
+std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Dependencies setting) {
   return std::make_unique<DurableLogConsumer>(std::move(setting));
 }
 

@@ -1,3 +1,6 @@
+// Reads new events from a database's log (binlog or WAL) on behalf of a source. It connects and reconnects the log's
+// reader, passes the rows to the store, and saves the position from which the next run continues.
+
 #include "source/log_consumer.hpp"
 
 #include <algorithm>
@@ -30,20 +33,22 @@ struct ScopedFlag {
 
 }  // namespace
 
-LogFeed feed_of(IEventRepository& store, std::string origin) {
+LogFeed new_reader_identity(IEventRepository& store, std::string origin) {
   if (store.consuming() == nullptr) return {unique_owner()};
   return {unique_owner(), std::move(origin), store.store_traits().file};
 }
 
-LogConsumer::LogConsumer(Setting setting, PositionKeeper keeper)
-    : setting_(std::move(setting)), keeper_(keeper), feed_(feed_of(sink().plain_store(), setting_.origin)) {
+LogConsumer::LogConsumer(Dependencies setting, PositionKeeper keeper)
+    : dependencies_(std::move(setting)),
+      position_keeper_(keeper),
+      reader_identity_(new_reader_identity(sink().plain_store(), dependencies_.origin)) {
   sink().retry([&] { delayed_.emplace(sink().plain_store(), sink().source()); });
   if (const std::optional<Duration> age = settings().delete_after; age && !purges_events())
     delivered_rows_.emplace(sink().plain_store(), sink().source(), *age);
 }
 
 bool LogConsumer::purges_events() const {
-  return keeper_ == PositionKeeper::log && sink().plain_store().store_traits().is_in_memory;
+  return position_keeper_ == PositionKeeper::log && sink().plain_store().store_traits().is_in_memory;
 }
 
 std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
@@ -92,11 +97,12 @@ std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
   lag_ = batch.lag;
   for (const std::string& warning : batch.warnings) context().log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
-  sink().retry([&] { delayed_->notice(batch.events); });
+  sink().retry([&] { delayed_->note_if_any_delayed(batch.events); });
   note_rows(batch.events);
   // The end of the backlog is saved at once. Otherwise relays that each run for less than the pause between two saves
   // would all repeat the same backlog.
-  const bool ends_backlog = has_caught_up_ && std::exchange(reads_backlog_, false) && keeper_ == PositionKeeper::log;
+  const bool ends_backlog =
+      has_caught_up_ && std::exchange(reads_backlog_, false) && position_keeper_ == PositionKeeper::log;
   positions().note_returned(std::move(batch.position), batch.events.size(), batch.is_milestone || ends_backlog);
   if (batch.events.empty()) acknowledge();
   return std::move(batch.events);
@@ -175,10 +181,10 @@ void LogConsumer::run_best_effort(const std::function<void()>& call) try { call(
 void LogConsumer::connect() {
   const Duration asked = steady_time();
   std::unique_ptr<ILogReader> reader = std::move(idle_reader_);
-  if (!reader) with_log([&] { reader = setting_.log->connect(keeper_); });
+  if (!reader) with_log([&] { reader = dependencies_.log->connect(position_keeper_); });
   read_at_ = connected_at_ = steady_time();
   take_over(*delayed_);
-  reader->introduce(feed_);
+  reader->introduce(reader_identity_);
   try {
     with_log([&] { reader->start(positions().returned().position); });
   } catch (const TransportError&) {
@@ -195,11 +201,11 @@ void LogConsumer::connect() {
 /// Notes that another reader has or had the log. Throws if that is this relay's own earlier connection, or a relay that
 /// feeds another store, because this relay can't be a standby for either.
 void LogConsumer::handle_other_reader(const LogFeed& other_reader) {
-  if (other_reader.reader == feed_.reader)
+  if (other_reader.reader == reader_identity_.reader)
     throw TransportError(sink().source() + ": the log is still locked, probably by this relay's earlier connection");
   lease_.note_other_reader();
   note_replaced();
-  if (other_reader.reader.empty() || other_reader.store.empty() || other_reader.store == feed_.store) return;
+  if (other_reader.reader.empty() || other_reader.store.empty() || other_reader.store == reader_identity_.store) return;
   failure_ = ErrorCode::schema;
   throw TransportError(sink().source() + ": the log" + detail::feeds_another_store(other_reader));
 }
@@ -216,7 +222,7 @@ void LogConsumer::renew_lease() {
 void LogConsumer::close_stream_if_idle() {
   if (!reader_ || steady_time() - read_at_ < kLongestUnread) return;
   if (needs_lease()) with_log([&] { idle_reader_ = reader_->reopen(); });
-  if (idle_reader_) idle_reader_->introduce(feed_);
+  if (idle_reader_) idle_reader_->introduce(reader_identity_);
   reader_.reset();
 }
 
@@ -240,7 +246,7 @@ void LogConsumer::follow_delayed_events() {
   run_best_effort([&] {
     if (reader_ && trouble_.empty())
       delayed_->follow(std::bind_front(&LogConsumer::look_up, this));
-    else if (failure_ != ErrorCode::busy || keeper_ == PositionKeeper::log)
+    else if (failure_ != ErrorCode::busy || position_keeper_ == PositionKeeper::log)
       delayed_->hold();
   });
 }
@@ -248,7 +254,8 @@ void LogConsumer::follow_delayed_events() {
 /// Returns whether more rows may be due for deletion.
 bool LogConsumer::erase_delivered_rows() {
   bool has_more = false;
-  run_best_effort([&] { has_more = delivered_rows_->erase_some(std::bind_front(&LogConsumer::erase_rows, this)); });
+  run_best_effort(
+      [&] { has_more = delivered_rows_->erase_some_due_rows(std::bind_front(&LogConsumer::erase_rows, this)); });
   return has_more;
 }
 

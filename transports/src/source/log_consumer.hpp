@@ -19,7 +19,7 @@ namespace waybill::input {
 /// straight_log_consumer.cpp for a store that is only a buffer.
 class LogConsumer : public brokers::IConsumer {
  public:
-  struct Setting {
+  struct Dependencies {
     std::shared_ptr<const IChangeLog> log;
     MessageSink& sink;
     const SourceContext& context;
@@ -40,11 +40,11 @@ class LogConsumer : public brokers::IConsumer {
   void finish();
 
  protected:
-  LogConsumer(Setting setting, PositionKeeper keeper);
+  LogConsumer(Dependencies setting, PositionKeeper keeper);
 
-  [[nodiscard]] const IChangeLog::Settings& settings() const noexcept { return setting_.log->settings(); }
-  [[nodiscard]] MessageSink& sink() const noexcept { return setting_.sink; }
-  [[nodiscard]] const SourceContext& context() const noexcept { return setting_.context; }
+  [[nodiscard]] const IChangeLog::Settings& settings() const noexcept { return dependencies_.log->settings(); }
+  [[nodiscard]] MessageSink& sink() const noexcept { return dependencies_.sink; }
+  [[nodiscard]] const SourceContext& context() const noexcept { return dependencies_.context; }
   /// Returns whether events leave the store as soon as they are finished.
   [[nodiscard]] bool purges_events() const;
 
@@ -94,9 +94,9 @@ class LogConsumer : public brokers::IConsumer {
   void follow_delayed_events();
   [[nodiscard]] bool erase_delivered_rows();
 
-  const Setting setting_;
-  const PositionKeeper keeper_;
-  const LogFeed feed_;
+  const Dependencies dependencies_;
+  const PositionKeeper position_keeper_;
+  const LogFeed reader_identity_;
   std::optional<DelayedEvents> delayed_;
   std::optional<DeliveredRows> delivered_rows_;  ///< It is set with delete_after, unless purges_events().
   Duration erased_at_{};
@@ -123,11 +123,11 @@ class LogConsumer : public brokers::IConsumer {
 };
 
 /// Makes the consumer for a store that keeps its events and the position through a crash.
-[[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Setting setting);
+[[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Dependencies setting);
 /// Makes the consumer for any other store, such as one in memory.
-[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Setting setting);
+[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting);
 
 /// Returns the identity of a new reader for this store, which has this `origin`.
-[[nodiscard]] LogFeed feed_of(IEventRepository& store, std::string origin);
+[[nodiscard]] LogFeed new_reader_identity(IEventRepository& store, std::string origin);
 
 }  // namespace waybill::input

@@ -1,3 +1,6 @@
+// Decides when a source saves its position in a database's log, and which position is safe to save. A position is safe
+// if a crash can't lose any event before it.
+
 #include "source/log_positions.hpp"
 
 #include <cassert>
@@ -38,9 +41,9 @@ bool LogPositions::is_save_due(Duration now) const {
   return now - saved_at_ >= (safe().rows != saved_.rows ? kSaveAfterRows : kSaveWithoutRows);
 }
 
-void DurablePositions::note_was_read(const std::string& position) {
-  if (position != in_note_) jump_to(position);
-  in_note_ = position;
+void DurablePositions::on_metadata_read(const std::string& position) {
+  if (position != position_in_metadata_) jump_to(position);
+  position_in_metadata_ = position;
 }
 
 // A report is needed only after the loss of the store, so it is made more seldom than a save.

@@ -68,11 +68,11 @@ class DurablePositions final : public LogPositions {
   [[nodiscard]] const LogProgress& safe() const noexcept override { return stored(); }
 
   /// Returns the position that the store's metadata entry had when it was last read or written.
-  [[nodiscard]] const std::string& in_note() const noexcept { return in_note_; }
+  [[nodiscard]] const std::string& position_in_metadata() const noexcept { return position_in_metadata_; }
   /// Takes the position from that entry. If it has changed, another relay has read on, and this one continues from
   /// there.
-  void note_was_read(const std::string& position);
-  void note_was_written(const std::string& position) { in_note_ = position; }
+  void on_metadata_read(const std::string& position);
+  void on_metadata_written(const std::string& position) { position_in_metadata_ = position; }
 
   [[nodiscard]] LogProgress reported() const { return reported_.value_or(LogProgress{}); }
   [[nodiscard]] bool is_report_due(Duration now) const;
@@ -81,7 +81,7 @@ class DurablePositions final : public LogPositions {
   void forget_report() noexcept { reported_.reset(); }
 
  private:
-  std::string in_note_;
+  std::string position_in_metadata_;
   std::optional<LogProgress> reported_;
   Duration reported_at_{};
 };

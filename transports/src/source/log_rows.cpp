@@ -1,3 +1,6 @@
+// Validates the events that were read from a database's log as rows. A row that gives no valid event is converted to a
+// message, so that it can be stored as a dead event, and later back again.
+
 #include "source/log_rows.hpp"
 
 #include "waybill/detail/long_texts.hpp"

@@ -1,4 +1,5 @@
-// Makes a source of a database's log.
+// Creates a source that reads events from a database's log (binlog or WAL). It also has the operations that set such a
+// source's position, and that read its dead rows again.
 
 #include "source/log_consumer.hpp"
 #include "source/log_rows.hpp"
@@ -49,7 +50,7 @@ void set_position(const IChangeLog& log, const SourceContext& context, bool adop
   const std::unique_ptr<IEventRepository> store = context.store.connect();
   const bool is_durable = store->consuming() != nullptr;
   const std::string& source = log.settings().name;
-  LogFeed feed = feed_of(*store, store_origin(*store));
+  LogFeed feed = new_reader_identity(*store, store_origin(*store));
   feed.adopts = adopts;
   feed.seek = place;
   const std::unique_ptr<ILogReader> reader = log.connect(is_durable ? PositionKeeper::caller : PositionKeeper::log);

@@ -1,3 +1,6 @@
+// Parses a message from a broker into events, and validates them against the store's limits. If a part of the message
+// gives no event, the result says why.
+
 #include "source/message_reader.hpp"
 
 #include <utility>

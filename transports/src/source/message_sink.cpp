@@ -1,3 +1,7 @@
+// Writes the messages that a source has received from a broker into the store as events. A message that gives no valid
+// event is stored as a dead event, so that it neither stops the source nor gets lost. With an inbox, new events go to a
+// callback instead, and the store only records their numbers.
+
 #include "source/message_sink.hpp"
 
 #include <algorithm>
@@ -17,7 +21,7 @@ namespace {
 
 /// Two senders may use the same event number, so the inbox's key also has the event's source, and its remark, which
 /// names the origin of a received event.
-std::string inbox_number(const NewEvent& event) {
+std::string inbox_key(const NewEvent& event) {
   return fitted(event.event_no + " " + event.event_source + " " + event.remark.value_or(""));
 }
 
@@ -31,9 +35,9 @@ MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& opti
       log_(context.log),
       store_(context.store.connect()),
       plain_store_(*store_),
-      consuming_(store_->consuming()),
+      durable_store_(store_->consuming()),
       limits_(store_->store_traits().limits),
-      run_(detail::random_hex(24)) {
+      run_id_(detail::random_hex(24)) {
   if (!is_durable() && (!kind.awaits_delivery || !options.inbox.empty()))
     throw ConfigError("a source needs a store that lasts, such as sqlite:FILE");
   store_ = receiving(std::move(store_));
@@ -42,27 +46,27 @@ MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& opti
 
 std::size_t MessageSink::room(std::size_t payload_bytes) const {
   std::size_t count = SIZE_MAX;
-  if (options_.inbox.empty() && is_durable()) retry([&] { count = consuming_->room(payload_bytes); });
+  if (options_.inbox.empty() && is_durable()) retry([&] { count = durable_store_->room(payload_bytes); });
   return count;
 }
 
 void MessageSink::take(std::span<const brokers::Message> messages) {
   begin([messages](std::size_t at) { return messages[at]; });
-  for (const brokers::Message& message : messages) read(message, spare_number(refusals_.size()));
+  for (const brokers::Message& message : messages) read(message, fallback_event_number(refusals_.size()));
   store_batch();
 }
 
 void MessageSink::store_batch() {
   // The store may fill up before all events are in, and then the messages before them can be acknowledged.
-  pass_events([this](std::size_t written) { keep_dead(message_of_[written]); });
-  keep_dead(refusals_.size());
+  write_events([this](std::size_t written) { store_refused_as_dead(message_index_of_event_[written]); });
+  store_refused_as_dead(refusals_.size());
 }
 
-std::string MessageSink::take_again(const brokers::Message& message, const std::string& number) {
+std::string MessageSink::reread_dead_message(const brokers::Message& message, const std::string& number) {
   begin({});
   read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
-  if (kind_.receive_rows != nullptr) origins_.assign(events().size(), {RowNumbers::kUnknownHome});
-  pass_events({});
+  if (kind_.receive_rows != nullptr) row_origins_.assign(events().size(), {RowNumbers::kUnknownHome});
+  write_events({});
   return refusals_.front();
 }
 
@@ -71,18 +75,18 @@ void MessageSink::begin(std::function<brokers::Message(std::size_t)> message_at)
   earlier_messages_ += refusals_.size();
   refusals_.clear();
   batch_.clear();
-  message_of_.clear();
+  message_index_of_event_.clear();
   transit_parts_.clear();
-  origins_.clear();
-  kept_ = 0;
+  row_origins_.clear();
+  stored_messages_ = 0;
 }
 
-std::string MessageSink::spare_number(std::size_t message) const {
-  return run_ + '-' + std::to_string(earlier_messages_ + message + 1);
+std::string MessageSink::fallback_event_number(std::size_t message) const {
+  return run_id_ + '-' + std::to_string(earlier_messages_ + message + 1);
 }
 
-void MessageSink::read(const brokers::Message& message, const std::string& spare_number) {
-  MessageContent content = kind_.read(message, spare_number, limits_);
+void MessageSink::read(const brokers::Message& message, const std::string& fallback_event_number) {
+  MessageContent content = kind_.read(message, fallback_event_number, limits_);
   for (MessageEvent& one : content.events) add_event(std::move(one.event), one.transit_part);
   refusals_.push_back(std::move(content.refusal));
 }
@@ -90,16 +94,16 @@ void MessageSink::read(const brokers::Message& message, const std::string& spare
 /// The event belongs to the current message, whose entry the caller adds to refusals_ afterwards.
 void MessageSink::add_event(detail::CheckedEvent&& event, TransitPart transit_part) {
   batch_.add(std::move(event));
-  message_of_.push_back(refusals_.size());
+  message_index_of_event_.push_back(refusals_.size());
   transit_parts_.push_back(transit_part);
 }
 
-void MessageSink::pass_events(std::function<void(std::size_t)> on_progress) {
+void MessageSink::write_events(std::function<void(std::size_t)> on_progress) {
   if (events().empty()) return;
-  if (!options_.inbox.empty()) return pass_new_events();
+  if (!options_.inbox.empty()) return pass_unseen_to_inbox_callback();
   const detail::CheckedBatch::Proof proof(batch_);
   const auto write = [this](std::size_t first, std::size_t count) { append(first, count); };
-  in_parts({events(), write, std::move(on_progress)}, 0, events().size());
+  write_splitting_on_refusal({events(), write, std::move(on_progress)}, 0, events().size());
 }
 
 void MessageSink::append(std::size_t first, std::size_t count) {
@@ -108,12 +112,12 @@ void MessageSink::append(std::size_t first, std::size_t count) {
     results = may_renumber() ? append_rows(first, count) : store_->append(events().subspan(first, count));
   } catch (const StorageError& error) {
     if (count > 1 || error.code() != ErrorCode::invalid) throw;
-    refusals_[message_of_[first]] = error.what();
+    refusals_[message_index_of_event_[first]] = error.what();
   }
   for (const AppendResult& result : results) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
     if (result.status == AppendStatus::conflict && !differs_only_in_transit(first))
-      refusals_[message_of_[first]] =
+      refusals_[message_index_of_event_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
     else
       ++(result.status == AppendStatus::inserted ? counts_.taken : counts_.repeated);
@@ -140,17 +144,18 @@ bool MessageSink::differs_only_in_transit(std::size_t at) {
 
 /// Passes the events that the inbox has not seen to `on_new`, and then records them in the inbox. The callback runs
 /// outside a transaction, because it may be slow or write to the same store.
-void MessageSink::pass_new_events() {
+void MessageSink::pass_unseen_to_inbox_callback() {
   std::set<std::string> new_numbers;
   std::vector<Event> passed;
   for (std::size_t at = 0; at < events().size(); ++at) {
     const NewEvent& event = events()[at];
-    std::string number = inbox_number(event);
+    std::string number = inbox_key(event);
     retry([&] {
-      if (!origins_.empty() && !row_numbers().is_first(origins_[at].home)) number = fitted(number + origins_[at].home);
+      if (!row_origins_.empty() && !row_numbers().is_first_home(row_origins_[at].home))
+        number = fitted(number + row_origins_[at].home);
     });
     bool seen = false;
-    retry([&] { seen = consuming_->is_consumed(options_.inbox, number); });
+    retry([&] { seen = durable_store_->is_consumed(options_.inbox, number); });
     if (seen || !new_numbers.insert(number).second) continue;
     Event& shown = passed.emplace_back();
     static_cast<EventContent&>(shown) = event;
@@ -159,13 +164,14 @@ void MessageSink::pass_new_events() {
   if (auto whole = detail::with_long_texts(passed)) passed = *std::move(whole);
   if (!passed.empty()) options_.on_new(passed);
   const std::vector<std::string> numbers(new_numbers.begin(), new_numbers.end());
-  if (!numbers.empty()) retry([&] { consuming_->mark_consumed(options_.inbox, numbers); });
+  if (!numbers.empty()) retry([&] { durable_store_->mark_consumed(options_.inbox, numbers); });
   counts_.taken += numbers.size();
   counts_.repeated += events().size() - numbers.size();
 }
 
-std::vector<NewEvent> MessageSink::wrapped(const brokers::Message& message, std::size_t at) const {
-  const std::string identity = message.position.empty() ? spare_number(at) : message.topic + ' ' + message.position;
+std::vector<NewEvent> MessageSink::dead_events_for(const brokers::Message& message, std::size_t at) const {
+  const std::string identity =
+      message.position.empty() ? fallback_event_number(at) : message.topic + ' ' + message.position;
   std::vector<NewEvent> parts = unreadable_events(message, source(), identity, limits_);
   // A row that the store itself has refused is kept only after the later ones, so it can't hold them back.
   if (kind_.receive_rows != nullptr && events().empty()) put_into_aggregate(parts.front(), message);
@@ -174,37 +180,37 @@ std::vector<NewEvent> MessageSink::wrapped(const brokers::Message& message, std:
 
 /// Stores the refused messages from kept() to `end` as dead events. The events of those messages must be stored
 /// already.
-void MessageSink::keep_dead(std::size_t end) {
+void MessageSink::store_refused_as_dead(std::size_t end) {
   std::vector<NewEvent> dead;
   std::vector<std::string> reasons;
   std::vector<std::size_t> message_of;
   std::size_t refused = 0;
-  for (std::size_t at = kept_; at < end; ++at) {
+  for (std::size_t at = stored_messages_; at < end; ++at) {
     if (refusals_[at].empty()) continue;
-    for (NewEvent& part : wrapped(message_at_(at), at)) dead.push_back(std::move(part));
+    for (NewEvent& part : dead_events_for(message_at_(at), at)) dead.push_back(std::move(part));
     reasons.resize(dead.size(), refusals_[at]);
     message_of.resize(dead.size(), at);
     ++refused;
   }
   message_of.push_back(end);
-  kept_ = message_of.front();
+  stored_messages_ = message_of.front();
   if (dead.empty()) return;
   const std::string fate = is_durable() ? " kept as dead; " + dead[0].event_no : " gave no event";
   log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + kind_.advice);
   const auto write = [&](std::size_t first, std::size_t count) {
     if (is_durable())
-      consuming_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
+      durable_store_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));
     else
-      hold_aggregates(std::span(dead).subspan(first, count));
-    kept_ = message_of[first + count];
+      store_blocking_placeholders(std::span(dead).subspan(first, count));
+    stored_messages_ = message_of[first + count];
   };
-  in_parts({dead, write}, 0, dead.size());
+  write_splitting_on_refusal({dead, write}, 0, dead.size());
   counts_.dead += refused;
 }
 
 /// Writes the events. If the store refuses them as invalid or for lack of room, each half is written separately, until
 /// a part fits or the event at fault is alone.
-void MessageSink::in_parts(const Writer& writer, std::size_t first, std::size_t count) {
+void MessageSink::write_splitting_on_refusal(const RangeWriter& writer, std::size_t first, std::size_t count) {
   try {
     retry([&] { writer.write(first, count); }, count == 1);
   } catch (const StorageError& error) {
@@ -212,9 +218,9 @@ void MessageSink::in_parts(const Writer& writer, std::size_t first, std::size_t 
     if (count == 1 && error.code() == ErrorCode::full)
       refused_bytes_ = event.event_payload.size() + event.event_headers.value_or("").size();
     if (count == 1 || (error.code() != ErrorCode::invalid && error.code() != ErrorCode::full)) throw;
-    in_parts(writer, first, count / 2);
+    write_splitting_on_refusal(writer, first, count / 2);
     if (writer.on_progress) writer.on_progress(first + count / 2);
-    in_parts(writer, first + count / 2, count - count / 2);
+    write_splitting_on_refusal(writer, first + count / 2, count - count / 2);
   }
 }
 

@@ -1,5 +1,10 @@
 #pragma once
-// The messages of a source go into the store as events, or to a function through the store's inbox.
+// The last step of a source, which reads a broker or a database's log: it writes what was read into the store as
+// events. If the source names an inbox, events go to a callback instead, and the inbox filters out repetitions.
+//
+// Two terms are used below. An event's "transit part" is the fields that depend on how its message travelled, such as
+// the broker's topic; an event that differs from a stored one only there is a repetition and no conflict. A row's
+// "home" identifies its table and the period since that was last emptied; it tells apart rows that have the same key.
 
 #include <functional>
 #include <span>
@@ -29,9 +34,9 @@ class MessageSink {
               WaitForStore wait_for_store);
 
   [[nodiscard]] const std::string& source() const noexcept { return kind_.name; }
-  /// Returns false for a store that is not known to last. A message that gives no event is then only logged and counted
+  /// Returns false for a store that may lose its data. A message that gives no event is then only logged and counted
   /// as dead.
-  [[nodiscard]] bool is_durable() const noexcept { return consuming_ != nullptr; }
+  [[nodiscard]] bool is_durable() const noexcept { return durable_store_ != nullptr; }
   /// Returns the store's connection without its decorators.
   [[nodiscard]] IEventRepository& plain_store() const noexcept { return plain_store_; }
   /// Returns about how many more events of that size can be taken.
@@ -42,9 +47,9 @@ class MessageSink {
   /// Stores the rows of a log in the same way, and moves their events out. kept() does not apply to rows.
   void take(std::span<LogEvent> rows);
   /// Returns how many of the last take()'s messages, from the first on, are stored.
-  [[nodiscard]] std::size_t kept() const noexcept { return kept_; }
+  [[nodiscard]] std::size_t kept() const noexcept { return stored_messages_; }
   /// Reads a message that is kept as dead under `number`. Returns why it still gives no event, or "".
-  [[nodiscard]] std::string take_again(const brokers::Message& message, const std::string& number);
+  [[nodiscard]] std::string reread_dead_message(const brokers::Message& message, const std::string& number);
 
   /// Repeats a call of the store for as long as WaitForStore says so.
   void retry(const std::function<void()>& call, bool waits_for_room = true) const;
@@ -56,8 +61,8 @@ class MessageSink {
   void on_inserted(std::function<void(std::int64_t)> note) { on_inserted_ = std::move(note); }
 
  private:
-  /// Tells in_parts() how to write a range of events.
-  struct Writer {
+  /// Tells write_splitting_on_refusal() how to write a range of events.
+  struct RangeWriter {
     std::span<const NewEvent> events;
     std::function<void(std::size_t first, std::size_t count)> write;
     /// Is called between two parts, with the number of events that are written. It may be empty.
@@ -66,24 +71,25 @@ class MessageSink {
 
   [[nodiscard]] std::span<const NewEvent> events() const noexcept { return batch_.events(); }
   void begin(std::function<brokers::Message(std::size_t)> message_at);
-  [[nodiscard]] std::string spare_number(std::size_t message) const;
-  void read(const brokers::Message& message, const std::string& spare_number);
+  /// Returns a number that is unique to this message of the batch, for use if the message has no position of its own.
+  [[nodiscard]] std::string fallback_event_number(std::size_t message) const;
+  void read(const brokers::Message& message, const std::string& fallback_event_number);
   void add_event(detail::CheckedEvent&& event, TransitPart transit_part);
   void store_batch();
-  void pass_events(std::function<void(std::size_t)> on_progress);
+  void write_events(std::function<void(std::size_t)> on_progress);
   void append(std::size_t first, std::size_t count);
   [[nodiscard]] bool differs_only_in_transit(std::size_t at);
-  void pass_new_events();
-  [[nodiscard]] std::vector<NewEvent> wrapped(const brokers::Message& message, std::size_t at) const;
-  void keep_dead(std::size_t end);
-  void in_parts(const Writer& writer, std::size_t first, std::size_t count);
+  void pass_unseen_to_inbox_callback();
+  [[nodiscard]] std::vector<NewEvent> dead_events_for(const brokers::Message& message, std::size_t at) const;
+  void store_refused_as_dead(std::size_t end);
+  void write_splitting_on_refusal(const RangeWriter& writer, std::size_t first, std::size_t count);
 
   // These are in row_sink.cpp.
   void begin_rows(std::span<LogEvent> rows);
   void add_row(PreparedRow& row);
-  void take_gone(std::span<LogEvent> rows, std::span<PreparedRow> prepared);
-  [[nodiscard]] bool keep_oversized(const LogEvent& row, const std::string& refusal);
-  void hold_aggregates(std::span<const NewEvent> dead);
+  void store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std::span<PreparedRow> prepared);
+  [[nodiscard]] bool store_oversized_as_dead(const LogEvent& row, const std::string& refusal);
+  void store_blocking_placeholders(std::span<const NewEvent> dead);
   [[nodiscard]] bool may_renumber() const;
   [[nodiscard]] RowNumbers& row_numbers();
   [[nodiscard]] std::vector<AppendResult> append_rows(std::size_t first, std::size_t count);
@@ -94,23 +100,23 @@ class MessageSink {
   const LogSink log_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& plain_store_;
-  IConsumingStore* const consuming_;  ///< It comes from plain_store_, and is null unless that store is durable.
+  IConsumingStore* const durable_store_;  ///< It comes from plain_store_, and is null unless that store is durable.
   const Limits limits_;
   SourceStatus counts_;
   std::function<void(std::int64_t)> on_inserted_;
-  std::string run_;  ///< A random name of this run. With a count, it numbers the messages that have no position.
+  std::string run_id_;  ///< A random name of this run. With a count, it numbers the messages that have no position.
   std::uint64_t earlier_messages_{0};
   std::size_t refused_bytes_{0};
   std::optional<RowNumbers> row_numbers_;
-  std::vector<PreparedRow> prepared_;  ///< It is a member only so that each take() uses the same memory.
+  std::vector<PreparedRow> prepared_rows_;  ///< It is a member only so that each take() uses the same memory.
   // These describe the current batch.
   std::function<brokers::Message(std::size_t)> message_at_;  ///< Returns a message that is to be kept as dead.
   std::vector<std::string> refusals_;  ///< For each message, why it gives no event, or an empty text.
   detail::CheckedBatch batch_;
-  std::vector<std::size_t> message_of_;     ///< For each event, the index of its message.
-  std::vector<TransitPart> transit_parts_;  ///< For each event, the part that may differ from an earlier copy.
-  std::vector<RowOrigin> origins_;  ///< For each event, where its row was read. It is empty if no row has a home.
-  std::size_t kept_{0};
+  std::vector<std::size_t> message_index_of_event_;  ///< For each event, the index of its message.
+  std::vector<TransitPart> transit_parts_;           ///< For each event, the part that may differ from an earlier copy.
+  std::vector<RowOrigin> row_origins_;  ///< For each event, where its row was read. It is empty if no row has a home.
+  std::size_t stored_messages_{0};
 };
 
 }  // namespace waybill::input

@@ -1,4 +1,6 @@
 #pragma once
+// The lease that makes one relay the only reader of a database's log.
+//
 // With a store in memory, only the log's current reader may deliver. Its successor reads the same events again and
 // continues with newer ones, so a late delivery by the former reader would break their order. A relay that is frozen or
 // cut off can't learn that it has a successor, so its right to deliver expires unless the server keeps confirming it.

@@ -1,4 +1,5 @@
-// Gives the messages that were kept as dead another chance to become events.
+// Implements the rereading of messages that a source has stored as dead events because they gave no valid event. Each
+// is parsed again with the source's current options.
 
 #include <thread>
 
@@ -45,7 +46,7 @@ std::optional<std::string> read_again(input::MessageSink& sink, const Event& eve
   const std::optional<input::KeptMessage> kept = input::kept_message(event, sink.plain_store());
   if (!kept) return "it is not kept whole";
   if (!kept->source.empty() && kept->source != sink.source()) return std::nullopt;
-  std::string refusal = sink.take_again(kept->message, event.event_no);
+  std::string refusal = sink.reread_dead_message(kept->message, event.event_no);
   if (refusal.empty()) cancel_parts(sink, event, dead);
   return refusal;
 }

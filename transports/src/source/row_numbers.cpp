@@ -1,3 +1,7 @@
+// Gives each row from a database's log an event number that no other row has, by adding a suffix where two rows have
+// the same key. A row's "home" identifies its table and the period since that table was last emptied, so two rows with
+// the same key and different homes are different rows.
+
 #include "source/row_numbers.hpp"
 
 #include <array>
@@ -62,7 +66,7 @@ std::vector<Event> find_numbers(IEventRepository& store, std::span<const std::st
 
 RowNumbers::RowNumbers(IEventRepository& store) : store_(store), mutex_(mutex_of_store(store)) {}
 
-bool RowNumbers::is_first(const std::string& home) {
+bool RowNumbers::is_first_home(const std::string& home) {
   if (home.empty() || home == kUnknownHome) return true;
   if (first_home_.empty()) {
     if (store_.note(kFirstHomeNote).value_or("").empty()) {
@@ -72,7 +76,7 @@ bool RowNumbers::is_first(const std::string& home) {
     const std::string noted = store_.note(kFirstHomeNote).value_or("");
     std::string_view words = noted;
     first_home_ = detail::cut_word(words);
-    last_unknown_ = detail::parse_number<std::int64_t>(words).value_or(INT64_MAX);
+    last_id_without_home_ = detail::parse_number<std::int64_t>(words).value_or(INT64_MAX);
   }
   return home == first_home_;
 }
@@ -81,7 +85,8 @@ std::string RowNumbers::home_of(const Event& stored) const {
   const std::string header = detail::row_header(stored);
   constexpr std::string_view kMark = LogRow::kHome;
   const std::size_t mark = header.find(kMark);
-  if (mark == std::string::npos) return header.empty() && stored.id > last_unknown_ ? first_home_ : kUnknownHome;
+  if (mark == std::string::npos)
+    return header.empty() && stored.id > last_id_without_home_ ? first_home_ : kUnknownHome;
   std::string_view rest = std::string_view(header).substr(mark + kMark.size());
   return std::string(detail::cut_word(rest));
 }
@@ -94,7 +99,7 @@ std::vector<bool> RowNumbers::assign(detail::CheckedBatch& batch, std::size_t fi
   std::vector<std::string> numbers;
   for (std::size_t at = 0; at < events.size(); ++at) {
     numbers.push_back(events[at].event_no);
-    if (!is_first(origins[at].home) && detail::row_header(events[at]).empty())
+    if (!is_first_home(origins[at].home) && detail::row_header(events[at]).empty())
       batch.relabel(first + at,
                     [&](NewEvent& event) { detail::set_row_header(event, LogRow::kHome + origins[at].home); });
   }

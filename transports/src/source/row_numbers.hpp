@@ -38,7 +38,7 @@ class RowNumbers {
   std::vector<bool> assign(detail::CheckedBatch& batch, std::size_t first, std::span<const RowOrigin> origins);
   /// Returns whether this is the first home that the store has had, which a metadata entry records. Events of that home
   /// need no header to name it, so a source with a single table adds none.
-  [[nodiscard]] bool is_first(const std::string& home);
+  [[nodiscard]] bool is_first_home(const std::string& home);
 
  private:
   [[nodiscard]] std::string home_of(const Event& stored) const;
@@ -46,7 +46,8 @@ class RowNumbers {
   IEventRepository& store_;
   std::mutex& mutex_;
   std::string first_home_;
-  std::int64_t last_unknown_{INT64_MAX};  ///< The events up to this id were stored before any home was recorded.
+  std::int64_t last_id_without_home_{
+      INT64_MAX};  ///< The events up to this id were stored before any home was recorded.
 };
 
 }  // namespace waybill::input

@@ -1,5 +1,5 @@
-// What MessageSink does for the rows of a log. Each row takes its place in the store in the order of the log, also one
-// that can't be sent, so that it holds back the later events of its aggregate.
+// The part of MessageSink that stores the rows from a database's log as events. Rows are stored in the order of the
+// log. That includes a row that can't be sent, so that it holds back the later events of its aggregate.
 
 #include <algorithm>
 
@@ -24,28 +24,28 @@ RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.star
 }  // namespace
 
 void MessageSink::take(std::span<LogEvent> rows) {
-  prepared_.clear();
-  prepared_.reserve(rows.size());
-  for (LogEvent& row : rows) prepared_.push_back(prepare_event(row, limits_));
+  prepared_rows_.clear();
+  prepared_rows_.reserve(rows.size());
+  for (LogEvent& row : rows) prepared_rows_.push_back(prepare_event(row, limits_));
   const auto row_kind_of = [&](std::size_t at) {
-    if (prepared_[at].event) return rows[at].flaw.empty() ? RowKind::event : RowKind::gone;
+    if (prepared_rows_[at].event) return rows[at].flaw.empty() ? RowKind::event : RowKind::gone;
     return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowKind::oversized : RowKind::unreadable;
   };
   for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
     const RowKind row_kind = row_kind_of(first);
-    if (row_kind == RowKind::oversized && keep_oversized(rows[first], prepared_[first].refusal)) continue;
+    if (row_kind == RowKind::oversized && store_oversized_as_dead(rows[first], prepared_rows_[first].refusal)) continue;
     while (end < rows.size() && row_kind != RowKind::oversized && row_kind_of(end) == row_kind) ++end;
     const std::span<LogEvent> alike = rows.subspan(first, end - first);
     begin_rows(alike);
     if (row_kind == RowKind::gone) {
-      take_gone(alike, std::span(prepared_).subspan(first, alike.size()));
+      store_deleted_rows_as_cancelled(alike, std::span(prepared_rows_).subspan(first, alike.size()));
       continue;
     }
     for (std::size_t at = first; at < end; ++at)
       if (row_kind == RowKind::event)
-        add_row(prepared_[at]);
+        add_row(prepared_rows_[at]);
       else
-        refusals_.push_back(std::move(prepared_[at].refusal));
+        refusals_.push_back(std::move(prepared_rows_[at].refusal));
     store_batch();
   }
 }
@@ -57,7 +57,7 @@ void MessageSink::begin_rows(std::span<LogEvent> rows) {
     return message_of_row(std::move(row));
   });
   if (std::any_of(rows.begin(), rows.end(), [](const LogEvent& row) { return !row.home.empty(); }))
-    for (const LogEvent& row : rows) origins_.push_back(origin_of_row(row));
+    for (const LogEvent& row : rows) row_origins_.push_back(origin_of_row(row));
 }
 
 void MessageSink::add_row(PreparedRow& row) {
@@ -66,7 +66,7 @@ void MessageSink::add_row(PreparedRow& row) {
 }
 
 // Stores the events of deleted rows as cancelled, so that they are counted, and an operator can still send them.
-void MessageSink::take_gone(std::span<LogEvent> rows, std::span<PreparedRow> prepared) {
+void MessageSink::store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std::span<PreparedRow> prepared) {
   log_(LogLevel::warning, "cancelled " + counted(rows.size(), "delayed event") + "; " +
                               shown_number(prepared.front().event->get().event_no) + ": " + LogRow::kGone);
   if (!options_.inbox.empty()) return;
@@ -85,7 +85,7 @@ void MessageSink::take_gone(std::span<LogEvent> rows, std::span<PreparedRow> pre
 }
 
 /// Stores the row's own event as dead, so that it can be sent from its place. Returns false if that can't be done.
-bool MessageSink::keep_oversized(const LogEvent& row, const std::string& refusal) {
+bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string& refusal) {
   const StoreTraits traits = plain_store_.store_traits();
   Limits wider = limits_;
   wider.max_payload_bytes = traits.file.empty() ? kLargestOnServer : kLargestInFile;
@@ -104,7 +104,7 @@ bool MessageSink::keep_oversized(const LogEvent& row, const std::string& refusal
   retry([&] {
     const auto lock = row_numbers().lock();
     row_numbers().assign(alone, 0, {&origin, 1});
-    consuming_->append_dead(alone.events(), {&reason, 1});
+    durable_store_->append_dead(alone.events(), {&reason, 1});
     stored = plain_store_.find(event.event_no);
   });
   if (!stored || !content_difference(*stored, event).empty()) return false;
@@ -115,7 +115,7 @@ bool MessageSink::keep_oversized(const LogEvent& row, const std::string& refusal
 
 // A store in memory takes no dead events, and the log still has their rows. A placeholder that is never due is stored
 // for each, so that the later events of its aggregate wait.
-void MessageSink::hold_aggregates(std::span<const NewEvent> dead) {
+void MessageSink::store_blocking_placeholders(std::span<const NewEvent> dead) {
   if (!plain_store_.store_traits().is_in_memory) return;
   for (NewEvent event : dead) {
     if (event.aggregate_type == kMessageAggregate) continue;
@@ -127,13 +127,15 @@ void MessageSink::hold_aggregates(std::span<const NewEvent> dead) {
 }
 
 // An existing table may have no room for a suffix or a header.
-bool MessageSink::may_renumber() const { return !origins_.empty() && !plain_store_.store_traits().has_existing_table; }
+bool MessageSink::may_renumber() const {
+  return !row_origins_.empty() && !plain_store_.store_traits().has_existing_table;
+}
 
 RowNumbers& MessageSink::row_numbers() { return row_numbers_ ? *row_numbers_ : row_numbers_.emplace(plain_store_); }
 
 std::vector<AppendResult> MessageSink::append_rows(std::size_t first, std::size_t count) {
   const auto part = events().subspan(first, count);
-  const auto origins = std::span(origins_).subspan(first, count);
+  const auto origins = std::span(row_origins_).subspan(first, count);
   const auto lock = row_numbers().lock();
   const std::vector<bool> was_free = row_numbers().assign(batch_, first, origins);
   std::vector<AppendResult> results = store_->append(part);

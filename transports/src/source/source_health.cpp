@@ -1,3 +1,6 @@
+// Keeps the status of a source (a reader of a broker or of a database's log) for health checks: whether it keeps up
+// with new messages, its latest error, and whether its thread hangs in a call.
+
 #include "source/source_health.hpp"
 
 #include <algorithm>
@@ -25,7 +28,7 @@ SourceHealth::SourceHealth(std::string name, std::size_t in_flight, Duration lon
 
 void SourceHealth::wait_for(const char* what) {
   const std::lock_guard lock(mutex_);
-  waits_for_ = what;
+  awaited_peer_ = what;
   call_begun_ = Clock::now();
 }
 
@@ -36,17 +39,18 @@ void SourceHealth::received(std::span<const brokers::Message> messages) {
 }
 
 void SourceHealth::note_batch(std::size_t size) {
-  batches_ = {size, batches_[0], batches_[1]};
-  waited_ = Clock::now() - call_begun_ >= kRoundTrip;
+  recent_batch_sizes_ = {size, recent_batch_sizes_[0], recent_batch_sizes_[1]};
+  had_to_wait_for_batch_ = Clock::now() - call_begun_ >= kRoundTrip;
 }
 
 // A broker that does not tell the lag still sends `in_flight` messages ahead while it has that many. They may arrive
 // in several batches, so the last few are added up. With an `in_flight` so small that single messages fill it, only
 // having to wait for one shows that there are no more.
 bool SourceHealth::keeps_up(std::optional<std::uint64_t> lag) const {
-  if (lag) return *lag <= batches_[0];
-  const std::size_t recent = std::accumulate(batches_.begin(), batches_.end(), std::size_t{0});
-  return batches_[0] == 0 || recent < in_flight_ || (recent <= batches_.size() && waited_);
+  if (lag) return *lag <= recent_batch_sizes_[0];
+  const std::size_t recent = std::accumulate(recent_batch_sizes_.begin(), recent_batch_sizes_.end(), std::size_t{0});
+  return recent_batch_sizes_[0] == 0 || recent < in_flight_ ||
+         (recent <= recent_batch_sizes_.size() && had_to_wait_for_batch_);
 }
 
 bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_t> lag,
@@ -55,7 +59,7 @@ bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_
   status_.lag = lag;
   if (trouble.empty() || stands_by(trouble)) status_.is_denied = false;
   // A source may have trouble with a part of its messages from the start, and read the others.
-  if (trouble.empty() || stands_by(trouble) || batches_[0] > 0) status_.has_connected = true;
+  if (trouble.empty() || stands_by(trouble) || recent_batch_sizes_[0] > 0) status_.has_connected = true;
   if (measured) std::tie(status_.lag_bytes, status_.held_bytes) = std::tie(measured->bytes, measured->held_bytes);
   const Clock::time_point now = Clock::now();
   if (stands_by(trouble) || (trouble.empty() && (measured ? !measured->is_behind : keeps_up(lag)))) {
@@ -90,14 +94,14 @@ void SourceHealth::end() { wait_for(nullptr); }
 SourceStatus SourceHealth::status() const {
   const std::lock_guard lock(mutex_);
   SourceStatus status = status_;
-  if (waits_for_ == nullptr) return status;
+  if (awaited_peer_ == nullptr) return status;
   const Clock::time_point now = Clock::now();
   if (now - caught_up_ >= kLeastLag && !stands_by(status.trouble))
     status.behind_for = std::chrono::ceil<Duration>(now - caught_up_);
   // The text names the limit and not the time so far, because each new text is written to the store.
   if (now - call_begun_ > longest_call_)
     status.trouble =
-        std::string{"it has waited for "} + waits_for_ + " for more than " + format_duration(longest_call_);
+        std::string{"it has waited for "} + awaited_peer_ + " for more than " + format_duration(longest_call_);
   return status;
 }
 

@@ -53,14 +53,14 @@ class SourceHealth {
 
   const std::size_t in_flight_;
   const Duration longest_call_;
-  std::array<std::size_t, 3> batches_{};  ///< The sizes of the last batches, the latest first.
-  bool waited_{false};                    ///< The latest batch was not there yet when the source asked for it.
-  mutable std::mutex mutex_;              ///< The mutex guards the members below.
+  std::array<std::size_t, 3> recent_batch_sizes_{};  ///< The sizes of the last batches, the latest first.
+  bool had_to_wait_for_batch_{false};  ///< The latest batch was not there yet when the source asked for it.
+  mutable std::mutex mutex_;           ///< The mutex guards the members below.
   SourceStatus status_;
   Clock::time_point caught_up_{Clock::now()};  ///< All that came before this time has been read.
   bool has_caught_up_{false};                  ///< Until then, caught_up_ may only be the source's start.
   Clock::time_point call_begun_{Clock::now()};
-  const char* waits_for_{"its store"};  ///< What the current call waits for. It is null after end().
+  const char* awaited_peer_{"its store"};  ///< What the current call waits for. It is null after end().
 };
 
 }  // namespace waybill::input

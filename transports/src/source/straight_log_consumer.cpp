@@ -19,27 +19,27 @@ namespace {
 /// would.
 class StraightLogConsumer final : public LogConsumer {
  public:
-  explicit StraightLogConsumer(Setting setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
+  explicit StraightLogConsumer(Dependencies setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
     if (deletes_rows()) purged_rows_.emplace(sink().plain_store(), settings().buffer);
     if (!purges_events()) return;
-    BufferedEvents& buffered = buffered_.emplace(sink().plain_store(), sink().source());
+    BufferedEvents& buffered = buffered_events_.emplace(sink().plain_store(), sink().source());
     sink().on_inserted([&buffered](std::int64_t id) { buffered.add(id); });
     // Between two runs, another relay may have had a turn.
-    if (buffered.has_any()) buffer_ = Buffer::dropping;
+    if (buffered.has_any()) buffer_state_ = BufferState::dropping;
   }
 
   [[nodiscard]] bool allows_delivery() const noexcept override {
-    const Buffer buffer = buffer_;
-    return buffer == Buffer::empty || (buffer == Buffer::filled && lease().is_valid(steady_time()));
+    const BufferState buffer = buffer_state_;
+    return buffer == BufferState::empty || (buffer == BufferState::filled && lease().is_valid(steady_time()));
   }
 
   void acknowledge() override {
-    const std::uint64_t refused_before = std::exchange(refused_, sink().counts().dead);
+    const std::uint64_t refused_before = std::exchange(refused_row_count_, sink().counts().dead);
     is_storing_ = false;
     if (is_discarding()) return;
-    if (buffered_) buffered_->compact();
-    if (purged_rows_) purged_rows_->note_stored(refused_ != refused_before);
-    has_refused_row_ = has_refused_row_ || refused_ != refused_before;
+    if (buffered_events_) buffered_events_->compact();
+    if (purged_rows_) purged_rows_->note_stored(refused_row_count_ != refused_before);
+    has_refused_row_ = has_refused_row_ || refused_row_count_ != refused_before;
     if (!has_refused_row_) positions_.note_stored();
     undelivered_.add(positions_.stored(), batch_bytes_);
     positions_.note_delivered(undelivered_.delivered());
@@ -55,7 +55,7 @@ class StraightLogConsumer final : public LogConsumer {
 
  private:
   /// The state of this source's events in the store.
-  enum class Buffer {
+  enum class BufferState {
     empty,
     filled,
     outdated,  ///< Another relay has read the log.
@@ -64,25 +64,31 @@ class StraightLogConsumer final : public LogConsumer {
 
   LogPositions& positions() noexcept override { return positions_; }
 
-  [[nodiscard]] bool needs_lease() const override { return buffer_ == Buffer::filled; }
-  [[nodiscard]] bool is_discarding() const { return buffer_ == Buffer::outdated || buffer_ == Buffer::dropping; }
+  [[nodiscard]] bool needs_lease() const override { return buffer_state_ == BufferState::filled; }
+  [[nodiscard]] bool is_discarding() const {
+    return buffer_state_ == BufferState::outdated || buffer_state_ == BufferState::dropping;
+  }
 
   void note_replaced() override {
-    if (buffered_ && !positions_.returned().position.empty()) buffer_ = Buffer::outdated;
+    if (buffered_events_ && !positions_.returned().position.empty()) buffer_state_ = BufferState::outdated;
   }
 
   bool maintain_buffer() override {
-    if (!buffered_) return true;
-    if (buffer_ == Buffer::filled && !is_storing_ && undelivered_.is_empty()) buffer_ = Buffer::empty;
-    if (buffer_ == Buffer::outdated) discard_buffer(*buffered_, "another relay has taken over the log");
-    if (buffer_ == Buffer::filled && !is_connected() && !lease().is_valid(steady_time())) {
+    if (!buffered_events_) return true;
+    if (buffer_state_ == BufferState::filled && !is_storing_ && undelivered_.is_empty())
+      buffer_state_ = BufferState::empty;
+    if (buffer_state_ == BufferState::outdated)
+      discard_buffer(*buffered_events_, "another relay has taken over the log");
+    if (buffer_state_ == BufferState::filled && !is_connected() && !lease().is_valid(steady_time())) {
       (void)undelivered_.has_any_left();  // This call purges the delivered events.
-      if (!is_storing_ && !buffered_->has_any())
-        buffer_ = Buffer::empty;
-      else if (buffered_->has_foreign())
-        discard_buffer(*buffered_, "the log can't be reached, and the store's other events must not wait for it");
+      if (!is_storing_ && !buffered_events_->has_any())
+        buffer_state_ = BufferState::empty;
+      else if (buffered_events_->has_foreign())
+        discard_buffer(*buffered_events_,
+                       "the log can't be reached, and the store's other events must not wait for it");
     }
-    if (buffer_ == Buffer::dropping && buffered_->drop() && !is_storing_) buffer_ = Buffer::empty;
+    if (buffer_state_ == BufferState::dropping && buffered_events_->drop() && !is_storing_)
+      buffer_state_ = BufferState::empty;
     return !is_discarding() && lease().may_read(steady_time());
   }
 
@@ -92,7 +98,7 @@ class StraightLogConsumer final : public LogConsumer {
     if (undelivered_.has_any_left() && buffered.has_any())
       warn(sink().source() + ": " + why +
            "; the events in memory are dropped here, and will be read from the log again");
-    buffer_ = Buffer::dropping;
+    buffer_state_ = BufferState::dropping;
     positions_ = StraightPositions{deletes_rows()};
     undelivered_.clear();
     if (purged_rows_) purged_rows_.emplace(sink().plain_store(), settings().buffer);
@@ -121,13 +127,13 @@ class StraightLogConsumer final : public LogConsumer {
   void note_rows(std::span<const LogEvent> rows) override {
     if (purged_rows_) purged_rows_->add(rows);
     is_storing_ = true;
-    if (buffered_ && !rows.empty()) buffer_ = Buffer::filled;
+    if (buffered_events_ && !rows.empty()) buffer_state_ = BufferState::filled;
     batch_bytes_ = 0;
     for (const LogEvent& row : rows) batch_bytes_ += row.event.event_payload.size() + Undelivered::kBytesAroundEvent;
   }
 
   void save_last() override {
-    if (buffered_ && (!context().drain || is_discarding())) buffered_->hand_over();
+    if (buffered_events_ && (!context().drain || is_discarding())) buffered_events_->hand_over();
     if (undelivered_.has_any_left() && context().drain)
       warn("the next run reads the log again from the first event that was not delivered");
     positions_.note_delivered(undelivered_.delivered());
@@ -152,7 +158,7 @@ class StraightLogConsumer final : public LogConsumer {
     run_best_effort(
         [&] { rows.erase_due([this](std::span<const std::string> references) { erase_rows(references); }); });
     deleted_at_ = steady_time();
-    if (const std::size_t count = rows.take_forgotten(); count != 0)
+    if (const std::size_t count = rows.take_abandoned_row_count(); count != 0)
       warn("gave up deleting " + counted(count, "delivered row") + ", as too many are waiting");
     if (!rows.holds_position()) positions_.note_deleted();
   }
@@ -163,18 +169,18 @@ class StraightLogConsumer final : public LogConsumer {
   Undelivered undelivered_{sink().plain_store(), settings().buffer};  ///< It has an entry for each batch.
   std::optional<PurgedRows> purged_rows_;
   Duration deleted_at_{};
-  std::size_t batch_bytes_{0};   ///< The bytes that the last batch's events take in the buffer.
-  std::uint64_t refused_{0};     ///< The number of rows that had given no event at the last acknowledge().
-  bool has_refused_row_{false};  ///< Only the log keeps such a row, so the position must never pass it.
+  std::size_t batch_bytes_{0};          ///< The bytes that the last batch's events take in the buffer.
+  std::uint64_t refused_row_count_{0};  ///< The number of rows that had given no event at the last acknowledge().
+  bool has_refused_row_{false};         ///< Only the log keeps such a row, so the position must never pass it.
   bool has_room_{true};
-  bool is_storing_{false};                  ///< The last batch is not acknowledged yet.
-  std::optional<BufferedEvents> buffered_;  ///< It is set if purges_events().
-  std::atomic<Buffer> buffer_{Buffer::empty};
+  bool is_storing_{false};                         ///< The last batch is not acknowledged yet.
+  std::optional<BufferedEvents> buffered_events_;  ///< It is set if purges_events().
+  std::atomic<BufferState> buffer_state_{BufferState::empty};
 };
 
 }  // namespace
 
-std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Setting setting) {
+std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting) {
   return std::make_unique<StraightLogConsumer>(std::move(setting));
 }
 

@@ -1,3 +1,6 @@
+// Tracks which batches from a database's log still have undelivered events in the store, and so up to which position in
+// the log everything is delivered. It also purges the finished events from a store in memory.
+
 #include "source/undelivered.hpp"
 
 #include <algorithm>
@@ -22,24 +25,24 @@ void Undelivered::add(LogProgress progress, std::size_t bytes) {
   }
   bytes += progress.position.size();
   bytes_ += bytes;
-  moved_at_ = steady_time();
+  last_progress_at_ = steady_time();
   // Ids rise, and an event that is gone already was finished.
-  const std::int64_t last_id = end_event(true).value_or(Event{}).id;
+  const std::int64_t last_id = oldest_or_newest_event(true).value_or(Event{}).id;
   if (most_bytes_ == SIZE_MAX && batches_.size() >= kMostUnboundedBatches) {
     bytes += batches_.back().bytes;
     batches_.pop_back();
   }
-  batches_.push_back({std::move(progress), last_id, bytes, moved_at_});
+  batches_.push_back({std::move(progress), last_id, bytes, last_progress_at_});
 }
 
-EventFilter Undelivered::holding() const {
+EventFilter Undelivered::filter_of_blocking_events() const {
   EventFilter filter;
-  if (!purges_) filter.statuses = {Status::pending, Status::in_progress, Status::failed};
+  if (!purges_finished_events_) filter.statuses = {Status::pending, Status::in_progress, Status::failed};
   return filter;
 }
 
-std::optional<Event> Undelivered::end_event(bool newest) const {
-  std::vector<Event> events = store_.query(newest ? EventFilter{} : holding(),
+std::optional<Event> Undelivered::oldest_or_newest_event(bool newest) const {
+  std::vector<Event> events = store_.query(newest ? EventFilter{} : filter_of_blocking_events(),
                                            {.limit = 1, .newest_first = newest, .after_id = {}, .payloads = false});
   return events.empty() ? std::nullopt : std::optional(std::move(events.front()));
 }
@@ -48,26 +51,29 @@ std::optional<Event> Undelivered::end_event(bool newest) const {
 // event marks the delivered position for both routes and subscriptions.
 void Undelivered::purge() {
   purged_at_ = steady_time();
-  has_gaps_ = has_gaps_ || !purges_;
-  if (!purges_ || store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX) == 0) return;
-  moved_at_ = purged_at_;
+  has_gaps_ = has_gaps_ || !purges_finished_events_;
+  if (!purges_finished_events_ || store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX) == 0) return;
+  last_progress_at_ = purged_at_;
   has_gaps_ = true;
-  oldest_ = end_event(false);
+  oldest_blocking_event_ = oldest_or_newest_event(false);
 }
 
 std::size_t Undelivered::refresh() {
-  oldest_ = end_event(false);
-  const bool is_blocked = oldest_ && !is_final(oldest_->publish_status);
+  oldest_blocking_event_ = oldest_or_newest_event(false);
+  const bool is_blocked = oldest_blocking_event_ && !is_final(oldest_blocking_event_->publish_status);
   const bool is_due = steady_time() - purged_at_ >= kPurgeEvery;
-  if (oldest_ && (!is_blocked || is_due)) purge();
-  for (; !batches_.empty() && (!oldest_ || batches_.front().last_id < oldest_->id); batches_.pop_front()) {
+  if (oldest_blocking_event_ && (!is_blocked || is_due)) purge();
+  for (; !batches_.empty() && (!oldest_blocking_event_ || batches_.front().last_id < oldest_blocking_event_->id);
+       batches_.pop_front()) {
     bytes_ -= batches_.front().bytes;
     delivered_ = std::move(batches_.front().progress);
   }
-  if (const std::int64_t id = oldest_ ? oldest_->id : 0; id != holder_.first) holder_ = {id, steady_time()};
-  const bool waits_long = steady_time() - holder_.second >= 2 * kPurgeEvery;
+  if (const std::int64_t id = oldest_blocking_event_ ? oldest_blocking_event_->id : 0; id != oldest_id_and_since_.first)
+    oldest_id_and_since_ = {id, steady_time()};
+  const bool waits_long = steady_time() - oldest_id_and_since_.second >= 2 * kPurgeEvery;
   if (bytes_ >= most_bytes_ && waits_long && std::exchange(has_gaps_, false)) recount();
-  is_stuck_ = bytes_ >= most_bytes_ && steady_time() - moved_at_ >= kStuckAfter && store_.backlog().in_progress == 0;
+  is_stuck_ =
+      bytes_ >= most_bytes_ && steady_time() - last_progress_at_ >= kStuckAfter && store_.backlog().in_progress == 0;
   return most_bytes_ - std::min(bytes_, most_bytes_);
 }
 
@@ -90,7 +96,7 @@ void Undelivered::recount() {
   for (Batch& batch : batches_) batch.bytes = 0;
   auto batch = batches_.begin();
   for (Page page{.limit = 500, .after_id = {}, .max_bytes = 1U << 20U}; batch != batches_.end();) {
-    const std::vector<Event> events = store_.query(holding(), page);
+    const std::vector<Event> events = store_.query(filter_of_blocking_events(), page);
     if (events.empty()) break;
     page.after_id = events.back().id;
     for (const Event& event : events) {
@@ -107,9 +113,10 @@ void Undelivered::recount() {
 }
 
 std::string Undelivered::blocking_reason() const {
-  if (!oldest_ || batches_.empty()) return {};
-  const std::string event = "event " + shown_number(oldest_->event_no);
-  if (is_dead(*oldest_)) return event + " is dead (" + oldest_->fail_reason.value_or("") + ")";
+  if (!oldest_blocking_event_ || batches_.empty()) return {};
+  const std::string event = "event " + shown_number(oldest_blocking_event_->event_no);
+  if (is_dead(*oldest_blocking_event_))
+    return event + " is dead (" + oldest_blocking_event_->fail_reason.value_or("") + ")";
   if (is_stuck_) return event + " is not delivered, and the buffer is full";
   return steady_time() - batches_.front().added < kLongBlocking ? "" : event + " has waited for over a minute";
 }

@@ -22,7 +22,7 @@ class Undelivered {
   static constexpr std::size_t kBytesAroundEvent = 1200;
 
   Undelivered(IEventRepository& store, std::size_t most_bytes)
-      : store_(store), most_bytes_(most_bytes), purges_(store.store_traits().is_in_memory) {}
+      : store_(store), most_bytes_(most_bytes), purges_finished_events_(store.store_traits().is_in_memory) {}
 
   /// Notes a batch whose events have just been appended.
   void add(LogProgress progress, std::size_t bytes);
@@ -50,23 +50,24 @@ class Undelivered {
     Duration added;
   };
 
-  [[nodiscard]] std::optional<Event> end_event(bool newest) const;
+  [[nodiscard]] std::optional<Event> oldest_or_newest_event(bool newest) const;
   /// Selects the events that hold the position.
-  [[nodiscard]] EventFilter holding() const;
+  [[nodiscard]] EventFilter filter_of_blocking_events() const;
   void purge();
   void recount();
 
   IEventRepository& store_;
   const std::size_t most_bytes_;
-  const bool purges_;
+  const bool purges_finished_events_;
   std::deque<Batch> batches_;
   LogProgress delivered_;
-  std::optional<Event> oldest_;
-  std::pair<std::int64_t, Duration> holder_;  ///< The id of oldest_, and since when it has been the oldest.
+  std::optional<Event> oldest_blocking_event_;
+  std::pair<std::int64_t, Duration>
+      oldest_id_and_since_;  ///< The id of oldest_blocking_event_, and since when it has been the oldest.
   std::size_t bytes_{0};
   Duration purged_at_{steady_time()};
-  Duration moved_at_{steady_time()};  ///< An event was last added or purged at this time.
-  bool has_gaps_{false};              ///< Events have been purged that `bytes_` may still count.
+  Duration last_progress_at_{steady_time()};  ///< An event was last added or purged at this time.
+  bool has_gaps_{false};                      ///< Events have been purged that `bytes_` may still count.
   bool is_stuck_{false};
 };
 

@@ -1,3 +1,6 @@
+// Wraps a message that gave no valid event in one or more dead events, and restores the message from them. An operator
+// can thus have the message read again later.
+
 #include "source/unreadable.hpp"
 
 #include <algorithm>
