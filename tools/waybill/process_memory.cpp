@@ -75,9 +75,10 @@ class IdleMemoryReleaser {
     ::getrusage(RUSAGE_SELF, &usage);
     const auto time = std::chrono::seconds{usage.ru_utime.tv_sec + usage.ru_stime.tv_sec} +
                       std::chrono::microseconds{usage.ru_utime.tv_usec + usage.ru_stime.tv_usec};
-    const bool is_busy = time - std::exchange(time_, time) > kRestingTime;
+    const bool is_busy = time - std::exchange(last_cpu_time_, time) > kMaxIdleCpuTime;
     // The faults that follow a release bring back what resting itself needs.
-    const bool has_grown = usage.ru_minflt - std::exchange(faults_, usage.ru_minflt) > kRestingFaults && !has_released_;
+    const bool has_grown =
+        usage.ru_minflt - std::exchange(last_page_faults_, usage.ru_minflt) > kMaxIdlePageFaults && !has_released_;
     has_released_ = !is_busy && (has_grown || was_busy_);
     was_busy_ = is_busy;
     if (!has_released_) return;
@@ -87,11 +88,11 @@ class IdleMemoryReleaser {
   }
 
  private:
-  static constexpr std::chrono::milliseconds kRestingTime{100};  ///< of the processor, in one interval
-  static constexpr long kRestingFaults = 8;
+  static constexpr std::chrono::milliseconds kMaxIdleCpuTime{100};  ///< The limit for one interval.
+  static constexpr long kMaxIdlePageFaults = 8;
 
-  std::chrono::microseconds time_{0};
-  long faults_{0};
+  std::chrono::microseconds last_cpu_time_{0};
+  long last_page_faults_{0};
   bool was_busy_{false};
   bool has_released_{false};
 };
@@ -99,7 +100,7 @@ class IdleMemoryReleaser {
 
 /// The time for which mimalloc keeps freed pages. Its version 2.1 has renamed that option.
 template <class Option>
-constexpr Option delay_option() {
+constexpr Option mimalloc_purge_delay_option() {
   if constexpr (requires { Option::mi_option_purge_delay; })
     return Option::mi_option_purge_delay;
   else
@@ -110,7 +111,7 @@ constexpr Option delay_option() {
 
 void return_freed_memory_at_once() {
 #ifdef WAYBILL_WITH_MIMALLOC
-  mi_option_set(delay_option<mi_option_t>(), 0);
+  mi_option_set(mimalloc_purge_delay_option<mi_option_t>(), 0);
 #endif
 }
 

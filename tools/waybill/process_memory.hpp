@@ -1,11 +1,13 @@
 #pragma once
-// What the command tells the C library and the allocator about memory. The libraries leave that to their host.
+// Tunes the memory use of the `waybill` command: the allocator's settings and the size of thread stacks. These apply to
+// the whole process, so Waybill's libraries leave them to the program.
 
 #include <csignal>
 
 namespace waybill::cli {
 
-/// Call it once, before any thread starts.
+/// Tunes the allocator to keep memory between batches, and makes thread stacks small. Call it once, before any thread
+/// starts.
 void set_up_memory();
 
 /// Keeps the peak low in a process whose many threads each need much memory for a moment. It costs page faults, which

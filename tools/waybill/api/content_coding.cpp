@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kMostCodings = 2;  // each may cost the work of a whole body
 
-std::optional<std::string> undo_deflate(std::string_view body, std::size_t most) {
+std::optional<std::string> inflate_zlib_or_raw(std::string_view body, std::size_t most) {
   try {
     return input::inflated(body, input::Wrapper::zlib, most);
   } catch (const input::FormError&) {
@@ -24,19 +24,19 @@ std::optional<std::string> undo_deflate(std::string_view body, std::size_t most)
   }
 }
 
-bool is_word(const std::string& text, const char* words) { return !detail::find_choice(text, words).empty(); }
+bool is_one_of_choices(const std::string& text, const char* words) { return !detail::find_choice(text, words).empty(); }
 
 /// Returns the codings in the order in which they were applied.
 std::vector<std::string> codings_of(const server::HttpRequest& request) {
   std::string list;
   for (const auto& [name, value] : request.headers)
-    if (is_word(name, "Content-Encoding")) list.append(value).append(" ");
+    if (is_one_of_choices(name, "Content-Encoding")) list.append(value).append(" ");
   std::replace(list.begin(), list.end(), ',', ' ');
   std::istringstream words(list);
   std::vector<std::string> codings;
   for (std::string word; words >> word;)
     // Some clients put their character set there.
-    if (!is_word(word, "identity|utf-8|utf8")) codings.push_back(word);
+    if (!is_one_of_choices(word, "identity|utf-8|utf8")) codings.push_back(word);
   return codings;
 }
 
@@ -55,10 +55,10 @@ std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpR
   if (codings.size() > kMostCodings) return unknown_coding();
   std::string body = request.body;
   for (auto coding = codings.rbegin(); coding != codings.rend(); ++coding) {
-    const bool is_gzip = is_word(*coding, "gzip|x-gzip");
-    if (!is_gzip && !is_word(*coding, "deflate")) return unknown_coding();
+    const bool is_gzip = is_one_of_choices(*coding, "gzip|x-gzip");
+    if (!is_gzip && !is_one_of_choices(*coding, "deflate")) return unknown_coding();
     try {
-      auto plain = is_gzip ? input::inflated(body, input::Wrapper::gzip, most) : undo_deflate(body, most);
+      auto plain = is_gzip ? input::inflated(body, input::Wrapper::gzip, most) : inflate_zlib_or_raw(body, most);
       if (!plain) return too_long_unpacked();
       body = std::move(*plain);
     } catch (const input::FormError&) {

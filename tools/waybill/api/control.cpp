@@ -27,7 +27,7 @@ HttpResponse command_destination(const Context& context, const Call& call) {
   for (const CommandedDestination& one : result.destinations)
     audited[one.pattern.empty() ? "subscriptions" : "routes"].push_back(one.name);
   if (!command.reason.empty()) audited["reason"] = command.reason;
-  const nlohmann::ordered_json answer = commanded_json(result);
+  const nlohmann::ordered_json answer = command_result_json(result);
   context.audit.tell({call.caller.name, kVerbs[static_cast<std::size_t>(kKind)], json_text(audited),
                       answer["changed"].get<std::size_t>()});
   return object_response(answer);

@@ -57,7 +57,7 @@ auto with_manager(const Context& context, const Work& work) {
 
 /// Turns the refusals of `kAnswer` into statuses.
 template <HttpResponse (*kAnswer)(const Context&, const Call&)>
-HttpResponse refusing(const Context& context, const Call& call) {
+HttpResponse answer_or_refuse(const Context& context, const Call& call) {
   try {
     check_names(call.request.query, {});
     return kAnswer(context, call);
@@ -70,7 +70,7 @@ HttpResponse refusing(const Context& context, const Call& call) {
 
 /// Fields and the state of destinations are as they are now, so that a change shows at once; backlogs are as they were
 /// last counted. Before the first count, the time is 0.
-StoreCounts present_subscriptions(const Context& context) {
+StoreCounts current_subscription_counts(const Context& context) {
   StoreCounts counts;
   if (const auto figures = context.figures.latest()) {
     counts.time = figures->time;
@@ -97,8 +97,9 @@ HttpResponse list_subscriptions(const Context& context, const Call& call) {
   const SubscriptionListing listing{read_text(query, "search").value_or(""),
                                     read_number(query, "offset", {0, SIZE_MAX}),
                                     read_number(query, "limit", {0, SIZE_MAX})};
-  StoreCounts counts = present_subscriptions(context);
-  const std::size_t total = query.empty() ? counts.subscriptions.size() : keep_page(counts.subscriptions, listing);
+  StoreCounts counts = current_subscription_counts(context);
+  const std::size_t total =
+      query.empty() ? counts.subscriptions.size() : filter_sort_and_paginate(counts.subscriptions, listing);
   auto list = nlohmann::ordered_json::array();
   for (const SubscriptionStats& one : counts.subscriptions)
     list.push_back(listed_subscription(one, counts.time, call.caller));
@@ -113,7 +114,7 @@ Subscription subscription_of_call(const Context& context, const Call& call) {
 }
 
 HttpResponse show_subscription(const Context& context, const Call& call) {
-  const StoreCounts counts = present_subscriptions(context);
+  const StoreCounts counts = current_subscription_counts(context);
   for (const SubscriptionStats& one : counts.subscriptions)
     if (one.subscription.name == call.arguments.front())
       return object_response(listed_subscription(one, counts.time, call.caller));
@@ -187,7 +188,7 @@ HttpResponse resume_subscription(const Context& context, const Call& call) {
 
 HttpResponse rotate_subscription(const Context& context, const Call& call) {
   const Fields body = subscription_parameters(call, {"overlap", "secret"});
-  const Duration overlap = read_overlap(read_text(body, "overlap"));
+  const Duration overlap = parse_secret_overlap(read_text(body, "overlap"));
   const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
     return manager.rotate(call.arguments.front(), overlap, read_text(body, "secret"));
   });
@@ -225,21 +226,22 @@ HttpResponse replay_to_subscription(const Context& context, const Call& call) {
 }
 
 /// A destination that hangs, or a long replay, holds up only requests of its own kind.
-server::Load load_of_sample(const HttpRequest& /*request*/) { return {"samples", std::size_t{1} << 20U}; }
-server::Load load_of_replay(const HttpRequest& /*request*/) { return {"replays", std::size_t{4} << 20U}; }
+server::Load worker_load_of_sample(const HttpRequest& /*request*/) { return {"samples", std::size_t{1} << 20U}; }
+server::Load worker_load_of_replay(const HttpRequest& /*request*/) { return {"replays", std::size_t{4} << 20U}; }
 
 constexpr auto kSubscriptionEndpoints = std::to_array<Endpoint>({
     {"GET", "/api/v1/subscriptions", Role::read, list_subscriptions},
-    {"POST", "/api/v1/subscriptions", Role::manage, refusing<add_subscription>},
-    {"POST", "/api/v1/subscriptions/{name}/pause", Role::manage, refusing<pause_subscription>},
-    {"POST", "/api/v1/subscriptions/{name}/resume", Role::manage, refusing<resume_subscription>},
-    {"POST", "/api/v1/subscriptions/{name}/rotate", Role::manage, refusing<rotate_subscription>},
-    {"POST", "/api/v1/subscriptions/{name}/test", Role::manage, refusing<test_subscription>, nullptr, load_of_sample},
-    {"POST", "/api/v1/subscriptions/{name}/replay", Role::manage, refusing<replay_to_subscription>, nullptr,
-     load_of_replay},
-    {"GET", "/api/v1/subscriptions/{name}", Role::read, refusing<show_subscription>},
-    {"PATCH", "/api/v1/subscriptions/{name}", Role::manage, refusing<change_subscription>},
-    {"DELETE", "/api/v1/subscriptions/{name}", Role::manage, refusing<remove_subscription>},
+    {"POST", "/api/v1/subscriptions", Role::manage, answer_or_refuse<add_subscription>},
+    {"POST", "/api/v1/subscriptions/{name}/pause", Role::manage, answer_or_refuse<pause_subscription>},
+    {"POST", "/api/v1/subscriptions/{name}/resume", Role::manage, answer_or_refuse<resume_subscription>},
+    {"POST", "/api/v1/subscriptions/{name}/rotate", Role::manage, answer_or_refuse<rotate_subscription>},
+    {"POST", "/api/v1/subscriptions/{name}/test", Role::manage, answer_or_refuse<test_subscription>, nullptr,
+     worker_load_of_sample},
+    {"POST", "/api/v1/subscriptions/{name}/replay", Role::manage, answer_or_refuse<replay_to_subscription>, nullptr,
+     worker_load_of_replay},
+    {"GET", "/api/v1/subscriptions/{name}", Role::read, answer_or_refuse<show_subscription>},
+    {"PATCH", "/api/v1/subscriptions/{name}", Role::manage, answer_or_refuse<change_subscription>},
+    {"DELETE", "/api/v1/subscriptions/{name}", Role::manage, answer_or_refuse<remove_subscription>},
 });
 
 }  // namespace

@@ -80,11 +80,11 @@ HttpResponse answer_suggestions(const Context& context, const Call& call) {
                           {"reason", reasons.commonest()}});
 }
 
-server::Load load_of_survey(const HttpRequest& /*request*/) { return {"surveys", std::size_t{4} << 20U}; }
+server::Load worker_load_of_survey(const HttpRequest& /*request*/) { return {"surveys", std::size_t{4} << 20U}; }
 
 constexpr auto kSurveyEndpoints = std::to_array<Endpoint>({
-    {"GET", "/api/v1/groups", Role::read, answer_groups, nullptr, load_of_survey},
-    {"GET", "/api/v1/suggestions", Role::read, answer_suggestions, nullptr, load_of_survey},
+    {"GET", "/api/v1/groups", Role::read, answer_groups, nullptr, worker_load_of_survey},
+    {"GET", "/api/v1/suggestions", Role::read, answer_suggestions, nullptr, worker_load_of_survey},
 });
 
 }  // namespace

@@ -136,24 +136,25 @@ const Measure& measure_named(const std::string& name) {
                     " The measures are " + list);
 }
 
-bool fits(const Measure& measure, const OurStore& store) {
+bool supports_store(const Measure& measure, const OurStore& store) {
   const std::string scheme = store.server() != nullptr ? store.server()->scheme() : store.url().scheme;
   return measure.schemes.empty() || measure.schemes.find(scheme + ":") != std::string_view::npos;
 }
 
-std::vector<const Measure*> chosen(const BenchOptions& options, const OurStore& store) {
+std::vector<const Measure*> chosen_measures(const BenchOptions& options, const OurStore& store) {
   std::vector<const Measure*> list;
   for (const std::string& name : options.only)
-    if (const Measure& measure = measure_named(name); !fits(measure, store))
+    if (const Measure& measure = measure_named(name); !supports_store(measure, store))
       throw ConfigError("measure '" + name + "' needs a " + std::string(measure.schemes) + " store");
   for (const Measure& measure : kMeasures) {
     const bool named = std::find(options.only.begin(), options.only.end(), measure.info.name) != options.only.end();
-    if (options.only.empty() ? !measure.only_when_named && fits(measure, store) : named) list.push_back(&measure);
+    if (options.only.empty() ? !measure.only_when_named && supports_store(measure, store) : named)
+      list.push_back(&measure);
   }
   return list;
 }
 
-std::string first_words(const std::string& file, int count) {
+std::string first_words_of_file(const std::string& file, int count) {
   std::ifstream stream(file);
   std::string line;
   std::string word;
@@ -172,7 +173,7 @@ void describe(Context& context) {
   std::vector<Condition>& list = context.report.conditions;
   list.push_back({"store", context.store.url().redacted()});
   list.push_back({"machine", std::to_string(std::thread::hardware_concurrency()) + " CPUs (" + cpu_model() +
-                                 "), load " + first_words("/proc/loadavg", 3)});
+                                 "), load " + first_words_of_file("/proc/loadavg", 3)});
 #ifdef WAYBILL_WITH_SQLITE
   if (context.store.is_sqlite()) {
     list.push_back({"SQLite", sqlite3_libversion()});
@@ -239,7 +240,7 @@ std::span<const MeasureInfo> measures() noexcept { return kInfos; }
 
 int run(const BenchOptions& options, std::ostream& out) {
   const OurStore store(Url::parse(options.store));
-  const std::vector<const Measure*> list = chosen(options, store);
+  const std::vector<const Measure*> list = chosen_measures(options, store);
   if (options.rounds > 99) throw ConfigError("--rounds takes 1 to 99");
   const bool full_sync = is_full_sync(store.url());
   const InterruptGuard guard;

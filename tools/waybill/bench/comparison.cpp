@@ -15,10 +15,10 @@ namespace waybill::bench {
 namespace {
 
 /// One side of one round: its connection and the resources that it has used so far.
-class Side {
+class ComparedSide {
  public:
   using Open = std::function<std::shared_ptr<Loop>()>;
-  explicit Side(Open open) : open_(std::move(open)) {}
+  explicit ComparedSide(Open open) : open_(std::move(open)) {}
 
   void prepare(const std::function<void(Loop&)>& work) {
     if (!work) return;
@@ -60,21 +60,21 @@ class Side {
 };
 
 /// Keeps a memory store alive between the connection that prepares and the one that is timed.
-Side::Open our_open(const Context& context, const std::filesystem::path& file) {
+ComparedSide::Open waybill_loop_opener(const Context& context, const std::filesystem::path& file) {
   if (context.store.is_sqlite() || context.store.server() != nullptr)
     return [&context, file] { return std::make_unique<OurLoop>(context.store.open(file)); };
   return [kept = std::make_shared<OurLoop>(context.store.open(file))] { return kept; };
 }
 
-std::optional<Side> naive_side(const Context& context, const std::filesystem::path& file) {
+std::optional<ComparedSide> naive_side(const Context& context, const std::filesystem::path& file) {
 #ifdef WAYBILL_WITH_SQLITE
   if (context.store.is_sqlite())
-    return Side([file, full = context.full_sync] {
+    return ComparedSide([file, full = context.full_sync] {
       return std::make_unique<NaiveLoop>(file, NaiveOptions{full, false});
     });
 #endif
   if (const Server* server = context.store.server())
-    return Side([server, file] { return server->open_baseline(file); });
+    return ComparedSide([server, file] { return server->open_baseline(file); });
   return std::nullopt;
 }
 
@@ -90,8 +90,8 @@ History fresh_files(Context& context) {
   return files;
 }
 
-void take_turns(Context& context, const Comparison& comparison, unsigned round, Side& ours,
-                std::optional<Side>& naive) {
+void take_turns(Context& context, const Comparison& comparison, unsigned round, ComparedSide& ours,
+                std::optional<ComparedSide>& naive) {
   for (std::size_t turn = 0; turn < context.sizes.chunks; ++turn) {
     check_interrupt();
     const std::vector<NewEvent> events = context.samples.many(comparison.events_per_turn);
@@ -102,8 +102,8 @@ void take_turns(Context& context, const Comparison& comparison, unsigned round, 
   }
 }
 
-std::vector<double> values(const std::vector<Round>& rounds, bool ours,
-                           const std::function<double(const Effort&)>& get) {
+std::vector<double> values_per_round(const std::vector<Round>& rounds, bool ours,
+                                     const std::function<double(const Effort&)>& get) {
   std::vector<double> list;
   for (const Round& round : rounds) {
     if (ours) list.push_back(get(round.ours));
@@ -132,8 +132,8 @@ std::vector<Round> run_rounds(Context& context, const Comparison& comparison) {
     context.progress(comparison.title + ": round " + std::to_string(round + 1) + " of " +
                      std::to_string(context.rounds));
     const History files = comparison.files ? *comparison.files : fresh_files(context);
-    Side ours(our_open(context, files.ours));
-    std::optional<Side> naive = naive_side(context, files.naive);
+    ComparedSide ours(waybill_loop_opener(context, files.ours));
+    std::optional<ComparedSide> naive = naive_side(context, files.naive);
     ours.prepare(comparison.prepare);
     if (naive) naive->prepare(comparison.prepare);
     ours.open();
@@ -150,14 +150,14 @@ std::vector<Round> run_rounds(Context& context, const Comparison& comparison) {
   return rounds;
 }
 
-Measurement line_of(const Comparison& comparison, const std::vector<Round>& rounds) {
-  const std::vector<double> ours = values(rounds, true, &Effort::rate);
-  const std::vector<double> naive = values(rounds, false, &Effort::rate);
+Measurement measurement_of_rounds(const Comparison& comparison, const std::vector<Round>& rounds) {
+  const std::vector<double> ours = values_per_round(rounds, true, &Effort::rate);
+  const std::vector<double> naive = values_per_round(rounds, false, &Effort::rate);
   Measurement line = naive.empty() ? Measurement{comparison.name, comparison.title, "events/s", median(ours)}
                                    : compare_rates(comparison.name, comparison.title, ours, naive, "naive");
   const auto add = [&](const std::string& name, const std::function<double(const Effort&)>& get) {
-    line.details.emplace_back("ours_" + name, median(values(rounds, true, get)));
-    if (line.other) line.details.emplace_back("naive_" + name, median(values(rounds, false, get)));
+    line.details.emplace_back("ours_" + name, median(values_per_round(rounds, true, get)));
+    if (line.other) line.details.emplace_back("naive_" + name, median(values_per_round(rounds, false, get)));
   };
   add("cpu_us_per_event", [](const Effort& effort) { return effort.per_event(effort.cpu_seconds * 1e6); });
   add("wchar_per_event", [](const Effort& effort) { return effort.per_event(static_cast<double>(effort.wchar)); });

@@ -28,6 +28,6 @@ struct Comparison {
 [[nodiscard]] std::vector<Round> run_rounds(Context& context, const Comparison& comparison);
 
 /// Returns the report's line: the median rates, the ratio of each round, and a note with CPU time and bytes.
-[[nodiscard]] Measurement line_of(const Comparison& comparison, const std::vector<Round>& rounds);
+[[nodiscard]] Measurement measurement_of_rounds(const Comparison& comparison, const std::vector<Round>& rounds);
 
 }  // namespace waybill::bench

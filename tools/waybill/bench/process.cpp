@@ -44,7 +44,7 @@ std::uint64_t peak_rss_of(pid_t process) {
   return 0;
 }
 
-std::vector<char*> pointers(std::vector<std::string>& words) {
+std::vector<char*> c_string_array(std::vector<std::string>& words) {
   std::vector<char*> list;
   for (std::string& word : words) list.push_back(word.data());
   list.push_back(nullptr);
@@ -66,7 +66,7 @@ std::vector<char*> environment_for_measuring() {
 pid_t spawn(const std::vector<std::string>& command, const std::filesystem::path& output,
             const std::filesystem::path& errors) {
   std::vector<std::string> words = command;
-  std::vector<char*> arguments = pointers(words);
+  std::vector<char*> arguments = c_string_array(words);
   posix_spawn_file_actions_t actions{};
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, output.c_str(), O_CREAT | O_WRONLY | O_TRUNC, 0600);

@@ -1,5 +1,5 @@
 #pragma once
-// The results of a run, as a table or as one JSON object.
+// Collects the results of `waybill bench`, and formats them as a table or as one JSON object.
 
 #include <array>
 #include <cstdio>

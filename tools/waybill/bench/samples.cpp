@@ -20,7 +20,7 @@ std::uint64_t number_of(const std::string& event_no) {
 
 /// SplitMix64 (Steele, Lea, Flood 2014).
 std::uint64_t Samples::random() {
-  std::uint64_t z = (state_ += 0x9e3779b97f4a7c15U);
+  std::uint64_t z = (random_state_ += 0x9e3779b97f4a7c15U);
   z = (z ^ (z >> 30U)) * 0xbf58476d1ce4e5b9U;
   z = (z ^ (z >> 27U)) * 0x94d049bb133111ebU;
   return z ^ (z >> 31U);
@@ -30,7 +30,7 @@ NewEvent Samples::one() { return of_aggregate("order-" + std::to_string(random()
 
 NewEvent Samples::of_aggregate(std::string aggregate_id) {
   NewEvent event;
-  event.event_no = event_number(next_++);
+  event.event_no = event_number(next_event_number_++);
   event.aggregate_type = "ORDER";
   event.aggregate_id = std::move(aggregate_id);
   event.event_type = "ORDER_CREATED";

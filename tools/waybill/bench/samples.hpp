@@ -23,7 +23,8 @@ inline constexpr std::uint64_t kFirstSample = 1'000'000'000;
 /// A stream of events; the same start and seed give the same stream.
 class Samples {
  public:
-  explicit Samples(std::uint64_t first = kFirstSample, std::uint64_t seed = 1) : next_(first), state_(seed) {}
+  explicit Samples(std::uint64_t first = kFirstSample, std::uint64_t seed = 1)
+      : next_event_number_(first), random_state_(seed) {}
   [[nodiscard]] NewEvent one();
   [[nodiscard]] NewEvent of_aggregate(std::string aggregate_id);
   [[nodiscard]] std::vector<NewEvent> many(std::size_t count);
@@ -32,8 +33,8 @@ class Samples {
 
  private:
   [[nodiscard]] std::uint64_t random();
-  std::uint64_t next_;
-  std::uint64_t state_;
+  std::uint64_t next_event_number_;
+  std::uint64_t random_state_;
 };
 
 }  // namespace waybill::bench

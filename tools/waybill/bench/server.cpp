@@ -20,7 +20,7 @@ std::string Server::name_of(const File& file) {
 
 void Server::create(const File& file) {
   create_named(name_of(file));
-  made_.push_back(file);
+  created_databases_.push_back(file);
 }
 
 void Server::drop(const File& file) noexcept {
@@ -29,11 +29,11 @@ void Server::drop(const File& file) noexcept {
   } catch (const std::runtime_error&) {
     // An unreachable server keeps the tables, under a name that shows where they came from.
   }
-  std::erase(made_, file);
+  std::erase(created_databases_, file);
 }
 
 void Server::drop_all() noexcept {
-  while (!made_.empty()) drop(File(made_.back()));
+  while (!created_databases_.empty()) drop(File(created_databases_.back()));
 }
 
 void Server::fill(const File& file, const FillRows& rows) const {

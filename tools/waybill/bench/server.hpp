@@ -1,5 +1,6 @@
 #pragma once
-// What the measures need of a database server. Each `file` stands for a database or a schema that only this run uses.
+// The interface through which the benchmarks use a database server (MySQL, MariaDB or PostgreSQL). As with SQLite, they
+// name each test database by a `file`, which here stands for a database or a schema that only this run uses.
 
 #include <chrono>
 #include <cstdint>
@@ -69,7 +70,7 @@ class Server {
   /// Returns the name of the SQL function that makes a JSON object of keys and values.
   [[nodiscard]] virtual std::string json_object() const = 0;
 
-  std::vector<File> made_;
+  std::vector<File> created_databases_;
 };
 
 /// Returns nullptr if the URL names no server that this build supports.

@@ -30,17 +30,17 @@ std::map<std::uint64_t, TcpTraffic> open_connections() {
 }  // namespace
 
 TcpMeter::TcpMeter() {
-  for (const auto& [inode, traffic] : open_connections()) older_.insert(inode);
+  for (const auto& [inode, traffic] : open_connections()) preexisting_socket_inodes_.insert(inode);
 }
 
 void TcpMeter::sample() {
   for (const auto& [inode, traffic] : open_connections())
-    if (!older_.contains(inode)) counted_[inode] = traffic;
+    if (!preexisting_socket_inodes_.contains(inode)) traffic_by_inode_[inode] = traffic;
 }
 
 TcpTraffic TcpMeter::total() const {
   TcpTraffic sum;
-  for (const auto& [inode, traffic] : counted_) {
+  for (const auto& [inode, traffic] : traffic_by_inode_) {
     sum.sent += traffic.sent;
     sum.received += traffic.received;
     sum.packets += traffic.packets;

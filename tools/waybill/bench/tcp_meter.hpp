@@ -22,8 +22,8 @@ class TcpMeter {
   [[nodiscard]] TcpTraffic total() const;
 
  private:
-  std::set<std::uint64_t> older_;                ///< inodes
-  std::map<std::uint64_t, TcpTraffic> counted_;  ///< by inode
+  std::set<std::uint64_t> preexisting_socket_inodes_;
+  std::map<std::uint64_t, TcpTraffic> traffic_by_inode_;
 };
 
 }  // namespace waybill::bench

@@ -39,7 +39,9 @@ Workspace::~Workspace() {
   fs::remove_all(folder_, ignored);
 }
 
-fs::path Workspace::fresh(const std::string& stem) { return folder_ / (stem + "-" + std::to_string(next_++) + ".db"); }
+fs::path Workspace::fresh(const std::string& stem) {
+  return folder_ / (stem + "-" + std::to_string(next_file_number_++) + ".db");
+}
 
 void Workspace::require_room(std::uint64_t bytes) const {
   const fs::space_info space = fs::space(folder_);

@@ -28,7 +28,7 @@ class Workspace {
 
  private:
   std::filesystem::path folder_;
-  unsigned next_{0};
+  unsigned next_file_number_{0};
 };
 
 /// Removes a database file with its -wal and -shm.

@@ -60,12 +60,12 @@ bool is_store_name(std::string_view name) {
 class ConfigFile {
  public:
   ConfigFile(std::string path, std::span<const VerbNames> known, const IsNeeded& is_needed, CommonOptions& common)
-      : path_(std::move(path)), known_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {
+      : path_(std::move(path)), known_verbs_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {
     expand_variables(root_, path_, is_needed, common);
   }
 
   void check_names() const;
-  void give(const toml::table* table, CLI::App& app) const;
+  void apply_table_to_options(const toml::table* table, CLI::App& app) const;
   [[nodiscard]] const toml::table& root() const { return root_; }
   [[nodiscard]] std::optional<TableModel> read_table(const toml::table& owner) const;
   [[nodiscard]] std::vector<RouteOptions> read_routes(const toml::table& owner) const;
@@ -100,7 +100,7 @@ class ConfigFile {
   [[nodiscard]] ListedStore read_store(const toml::table& table) const;
 
   std::string path_;
-  std::span<const VerbNames> known_;
+  std::span<const VerbNames> known_verbs_;
   toml::table root_;
 };
 
@@ -127,7 +127,7 @@ void ConfigFile::check_table(const toml::table& table, const std::string& place,
 void ConfigFile::check_names() const {
   std::vector<std::string> verbs;
   std::vector<std::string> everywhere;
-  for (const VerbNames& verb : known_) {
+  for (const VerbNames& verb : known_verbs_) {
     verbs.emplace_back(verb.verb);
     everywhere.insert(everywhere.end(), verb.options.begin(), verb.options.end());
   }
@@ -139,8 +139,8 @@ void ConfigFile::check_names() const {
     if (const toml::table* table = node.as_table()) {
       const auto index = static_cast<std::size_t>(std::find(verbs.begin(), verbs.end(), key.str()) - verbs.begin());
       if (index == verbs.size()) fail_unknown(node, "table", key.str(), verbs);
-      if (known_[index].options.empty()) continue;  // This build leaves the verb out.
-      check_table(*table, "[" + verbs[index] + "]", known_[index].options);
+      if (known_verbs_[index].options.empty()) continue;  // This build leaves the verb out.
+      check_table(*table, "[" + verbs[index] + "]", known_verbs_[index].options);
     } else if (std::find(everywhere.begin(), everywhere.end(), key.str()) == everywhere.end()) {
       fail_unknown(node, "key", key.str(), everywhere);
     }
@@ -178,7 +178,7 @@ std::vector<std::string> ConfigFile::values(const toml::node& node) const {
 }
 
 /// Options that have a value already (from a flag, a variable or a table before this one) keep it.
-void ConfigFile::give(const toml::table* table, CLI::App& app) const {
+void ConfigFile::apply_table_to_options(const toml::table* table, CLI::App& app) const {
   if (table == nullptr) return;
   for (const auto& [key, node] : *table) {
     if (node.is_table() ||
@@ -427,9 +427,9 @@ void apply_config(const std::string& path, const Verb& verb, std::span<const Ver
   file.check_names();
   const CLI::Option* to = app.get_option_no_throw("--to");
   const bool to_given = to != nullptr && to->count() > 0;
-  file.give(file.root()[verb.name].as_table(), app);
-  file.give(&file.root(), app);
-  if (!verb.also_table.empty()) file.give(file.root()[verb.also_table].as_table(), app);
+  file.apply_table_to_options(file.root()[verb.name].as_table(), app);
+  file.apply_table_to_options(&file.root(), app);
+  if (!verb.also_table.empty()) file.apply_table_to_options(file.root()[verb.also_table].as_table(), app);
   common.store_in_file = file.root()[verb.name]["store"].value_or(file.root()["store"].value_or(std::string{}));
   common.table = file.read_table(file.root());
   common.routes = file.read_routes(file.root());

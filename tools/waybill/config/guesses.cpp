@@ -87,13 +87,13 @@ constexpr std::string_view kStatusWords =
 
 bool is_one_of(std::string_view word, std::string_view words) { return !detail::find_choice(word, words).empty(); }
 
-std::string meant_by(std::string_view word, std::span<const Guess> guesses) {
+std::string find_guess(std::string_view word, std::span<const Guess> guesses) {
   for (const Guess& guess : guesses)
     if (is_one_of(word, guess.words)) return std::string{guess.meant};
   return {};
 }
 
-std::string spelt_with(char joint, std::string_view name) {
+std::string with_word_separator(char joint, std::string_view name) {
   std::string spelt{name};
   std::replace(spelt.begin(), spelt.end(), joint == '-' ? '_' : '-', joint);
   return spelt;
@@ -104,7 +104,7 @@ const CLI::Option* flag_of(const CLI::App& app, std::string_view name) {
 }
 
 bool is_route_key(std::string_view name) {
-  const std::string key = spelt_with('_', name);
+  const std::string key = with_word_separator('_', name);
   const auto& keys = DeliveryPolicy::kKeys;
   return is_one_of(key, "match|header|bearer_token") ||
          (key != "retry" && std::find(keys.begin(), keys.end(), key) != keys.end());
@@ -119,13 +119,13 @@ bool has_url_option(const Registry& registry, std::string_view name) {
 }
 
 std::string guess_for_setting(std::string_view name) {
-  if (std::string meant = meant_by(spelt_with('-', name), kSettingGuesses); !meant.empty()) return meant;
-  return is_route_key(name) ? spelt_with('_', name) + " is a key of a [[route]] in --config" : "";
+  if (std::string meant = find_guess(with_word_separator('-', name), kSettingGuesses); !meant.empty()) return meant;
+  return is_route_key(name) ? with_word_separator('_', name) + " is a key of a [[route]] in --config" : "";
 }
 
 }  // namespace
 
-std::string guess_for_verb(std::string_view word) { return kGuesses ? meant_by(word, kVerbGuesses) : ""; }
+std::string guess_for_verb(std::string_view word) { return kGuesses ? find_guess(word, kVerbGuesses) : ""; }
 
 std::string guess_for_flag(std::string_view name, const CLI::App& app) {
   if constexpr (!kGuesses) return {};
@@ -141,7 +141,7 @@ std::string guess_for_flag(std::string_view name, const CLI::App& app) {
 
 std::string guess_for_url_option(std::string_view name) {
   if constexpr (!kGuesses) return {};
-  const std::string option = name == "timezone" ? "time_zone" : spelt_with('_', name);
+  const std::string option = name == "timezone" ? "time_zone" : with_word_separator('_', name);
   const Session session;
   const bool of_store = has_url_option(session.stores, option);
   const bool of_destination = has_url_option(session.transports, option);
@@ -152,7 +152,7 @@ std::string guess_for_url_option(std::string_view name) {
 
 std::string guess_for_key(std::string_view key) {
   if constexpr (!kGuesses) return {};
-  const std::string flag = spelt_with('-', key);
+  const std::string flag = with_word_separator('-', key);
   for (const VerbApp& one : all_verbs()) {
     const CLI::Option* option = one.verb->name == "relay" ? flag_of(*one.app, flag) : nullptr;
     if (option == nullptr) continue;
@@ -184,7 +184,7 @@ std::string guess_for_argument(const std::string& word, const CLI::App& app) {
 std::string guess_for_scheme(std::string_view message) {
   if (!kGuesses || message.find("this build knows") == std::string_view::npos) return {};
   const std::string_view quoted = message.substr(message.find('\'') + 1);
-  return meant_by(quoted.substr(0, quoted.find_first_of(":'")), kSchemeGuesses);
+  return find_guess(quoted.substr(0, quoted.find_first_of(":'")), kSchemeGuesses);
 }
 
 std::string guess_for_event(const std::string& number, IEventRepository& store, std::string_view verb) {

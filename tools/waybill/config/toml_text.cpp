@@ -34,7 +34,7 @@ constexpr auto kTomlCures = std::to_array<std::pair<std::string_view, const char
 });
 
 /// Returns the position behind the string that begins at `at`.
-std::size_t behind_toml_string(std::string_view text, std::size_t at) {
+std::size_t end_of_toml_string(std::string_view text, std::size_t at) {
   const char quote = text[at];
   const std::string closing(text.substr(at, 3) == std::string(3, quote) ? 3 : 1, quote);
   for (at += closing.size(); at < text.size() && !text.substr(at).starts_with(closing); ++at)
@@ -50,7 +50,7 @@ bool is_unescaped_path(std::string_view text) {
 }
 
 /// Returns whether the text begins with a blank that pages and chats use, and that TOML does not know.
-bool is_odd_blank(std::string_view text) {
+bool starts_with_unicode_space(std::string_view text) {
   constexpr std::array<std::string_view, 4> kOthers{"\u00A0", "\u202F", "\u3000", "\uFEFF"};
   const std::string_view three = text.substr(0, 3);
   return (three >= "\u2000" && three <= "\u200B") ||
@@ -65,11 +65,11 @@ void check_toml_text(std::string_view text, const std::string& path) {
   int depth = 0;
   for (std::size_t at = 0, end = 0; at < text.size(); at = end) {
     const char c = text[at];
-    end = c == '"' || c == '\'' ? behind_toml_string(text, at) : c == '#' ? text.find('\n', at) : at + 1;
+    end = c == '"' || c == '\'' ? end_of_toml_string(text, at) : c == '#' ? text.find('\n', at) : at + 1;
     dots = c == '\n' || c == '=' || c == ',' ? 0 : dots + (c == '.' ? 1 : 0);
     depth += c == '[' || c == '{' ? 1 : c == ']' || c == '}' ? -1 : 0;
     const bool is_path = c == '"' && is_unescaped_path(text.substr(at + 1, end - at - 1));
-    const bool is_blank = at > 0 && is_odd_blank(text.substr(at));
+    const bool is_blank = at > 0 && starts_with_unicode_space(text.substr(at));
     if (dots > kDeepest || depth > kDeepest || is_path || is_blank)
       throw ConfigError(
           path + ":" +

@@ -36,7 +36,7 @@ std::string_view first_placeholder(std::string_view text) {
 }
 
 /// Returns whether the URL has a secret that the configuration file spells out, and does not take from a variable.
-bool spells_secret(const CommonOptions& common, std::string_view url) {
+bool has_literal_secret(const CommonOptions& common, std::string_view url) {
   for (const std::string_view secret : secrets_of_url(url)) {
     const std::string plain = percent_decode(secret).value_or(std::string{secret});
     const auto has_it = [&](const std::string& value) {
@@ -49,7 +49,7 @@ bool spells_secret(const CommonOptions& common, std::string_view url) {
 
 }  // namespace
 
-void warn_if_all_may_read(const LogSink& log, const std::string& path) {
+void warn_if_world_readable(const LogSink& log, const std::string& path) {
   struct stat file {};
   if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode) || (file.st_mode & S_IROTH) == 0) return;
   log(LogLevel::warning,
@@ -64,7 +64,7 @@ void warn_of_url(const LogSink& log, std::string_view text) {
     return;  // The error is reported when the URL is opened.
   }
   for (const auto& [option, value] : url.query)
-    if (names_secret_file(option)) warn_if_all_may_read(log, value);
+    if (names_secret_file(option)) warn_if_world_readable(log, value);
   for (const Finding& weak : weak_security(text)) log(LogLevel::warning, weak.detail + "; " + weak.advice);
   // These refuse a name that they don't know.
   if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
@@ -86,20 +86,21 @@ void warn_of_settings(const Session& session) {
     log(LogLevel::warning,
         common.store_variable + " wins over the store in '" + common.config + "': using " + session.store_name());
   warn_of_url(log, common.store);
-  const auto has_secret = [&](const RouteOptions& route) { return spells_secret(common, route.url); };
+  const auto has_secret = [&](const RouteOptions& route) { return has_literal_secret(common, route.url); };
   const auto has_secret_source = [&](const std::vector<ConfiguredSource>& sources) {
-    return std::any_of(sources.begin(), sources.end(), [&](const auto& one) { return spells_secret(common, one.url); });
+    return std::any_of(sources.begin(), sources.end(),
+                       [&](const auto& one) { return has_literal_secret(common, one.url); });
   };
   bool lists_secret = has_secret_source(common.sources);
   for (const ListedStore& store : common.listed) {
     warn_of_url(log, store.url);
-    lists_secret = lists_secret || spells_secret(common, store.url) || has_secret_source(store.sources) ||
+    lists_secret = lists_secret || has_literal_secret(common, store.url) || has_secret_source(store.sources) ||
                    std::any_of(store.routes.begin(), store.routes.end(), has_secret);
   }
-  if (lists_secret || spells_secret(common, common.store_in_file) ||
+  if (lists_secret || has_literal_secret(common, common.store_in_file) ||
       std::any_of(common.routes.begin(), common.routes.end(), has_secret))
-    warn_if_all_may_read(log, common.config);
-  warn_if_all_may_read(log, common.env_file);
+    warn_if_world_readable(log, common.config);
+  warn_if_world_readable(log, common.env_file);
 }
 
 }  // namespace waybill::cli

@@ -11,7 +11,7 @@ namespace waybill::cli {
 class Session;
 
 /// Warns if every user may read this file of secrets. An empty path or a missing file is ignored.
-void warn_if_all_may_read(const LogSink& log, const std::string& path);
+void warn_if_world_readable(const LogSink& log, const std::string& path);
 
 /// Warns of such files among the options of a URL, of its weak_security(), and of a {name} that nothing fills in. A bad
 /// URL is ignored.

@@ -42,11 +42,11 @@ Daemon::Daemon(LogSink log) : log_(std::move(log)) {
   pthread_sigmask(SIG_BLOCK, &signals_, nullptr);
 }
 
-Daemon::~Daemon() { drop_check(); }
+Daemon::~Daemon() { cancel_config_check(); }
 
 void Daemon::attend() {
   announce();
-  while (next_ == Next::run) await_signal();
+  while (next_action_ == NextAction::run) await_signal();
   leave_signals();
 }
 
@@ -64,9 +64,9 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
     done = true;
     pthread_kill(attendant, SIGCHLD);
   });
-  while (!done && next_ == Next::run) await_signal();
+  while (!done && next_action_ == NextAction::run) await_signal();
   if (!done) stop();
-  while (!done && !hurried_) await_signal();
+  while (!done && !is_stop_forced_) await_signal();
   if (!done) stop_now();
   worker.join();
   leave_signals();
@@ -75,7 +75,7 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
 
 // Nobody waits for signals any more, but requests or the store may still take long.
 void Daemon::leave_signals() const {
-  if (next_ != Next::end || hurried_) return;
+  if (next_action_ != NextAction::end || is_stop_forced_) return;
   std::signal(SIGINT, [](int) { end_process_soon(); });
   sigset_t interrupt;
   sigemptyset(&interrupt);
@@ -90,12 +90,12 @@ void Daemon::abandon(int status) const {
 }
 
 void Daemon::go_on() const {
-  if (next_ == Next::reload) run_again();
-  forget_way_back();
+  if (next_action_ == NextAction::reload) run_again();
+  discard_rollback_settings();
 }
 
 void Daemon::announce() const {
-  if (went_back()) log_(LogLevel::error, "SIGHUP: all goes on as before, the new settings did not start");
+  if (was_reload_rolled_back()) log_(LogLevel::error, "SIGHUP: all goes on as before, the new settings did not start");
   server::tell_service_manager("READY=1");
 }
 
@@ -104,47 +104,47 @@ void Daemon::await_signal() {
   if (signal == 0) return;
   if (signal == SIGCHLD) {
     reap_children();
-  } else if (signal == SIGINT && next_ == Next::end) {
-    hurried_ = std::chrono::steady_clock::now() - told_to_end_ > kSameSignal;
-    if (hurried_) end_process_soon();
+  } else if (signal == SIGINT && next_action_ == NextAction::end) {
+    is_stop_forced_ = std::chrono::steady_clock::now() - stop_requested_at_ > kSameSignal;
+    if (is_stop_forced_) end_process_soon();
   } else if (signal != SIGHUP) {
-    told_to_end_ = std::chrono::steady_clock::now();
+    stop_requested_at_ = std::chrono::steady_clock::now();
     if (signal == SIGINT && ::isatty(STDERR_FILENO) == 1) log_(LogLevel::info, "stopping; another Ctrl-C ends at once");
-    next_ = Next::end;
-    drop_check();
-    forget_way_back();
-  } else if (next_ == Next::run) {  // else the next run reads the files as they are then
-    begin_check();
+    next_action_ = NextAction::end;
+    cancel_config_check();
+    discard_rollback_settings();
+  } else if (next_action_ == NextAction::run) {  // else the next run reads the files as they are then
+    begin_config_check();
   }
 }
 
 // Not waited for: it may hang on a database that does not answer, and SIGTERM must not.
-void Daemon::begin_check() {
-  drop_check();
-  changed_ = changed_settings();
-  if (changed_.empty()) {
+void Daemon::begin_config_check() {
+  cancel_config_check();
+  changed_settings_ = changed_settings();
+  if (changed_settings_.empty()) {
     log_(LogLevel::info, has_settings() ? "SIGHUP: no file has changed" : "SIGHUP: no file to read again");
     return;
   }
-  check_ = start_check();
-  if (!check_) log_(LogLevel::error, "SIGHUP: all goes on as before, this program can't be run again");
+  config_check_pid_ = start_check();
+  if (!config_check_pid_) log_(LogLevel::error, "SIGHUP: all goes on as before, this program can't be run again");
 }
 
-void Daemon::judge_check(bool is_sound) {
-  check_.reset();
+void Daemon::finish_config_check(bool is_sound) {
+  config_check_pid_.reset();
   if (!is_sound) {
-    log_(LogLevel::error, "SIGHUP: all goes on as before, there is something wrong with " + changed_);
+    log_(LogLevel::error, "SIGHUP: all goes on as before, there is something wrong with " + changed_settings_);
     return;
   }
-  log_(LogLevel::info, "SIGHUP: what is under way ends, then this holds: " + changed_);
-  next_ = Next::reload;
+  log_(LogLevel::info, "SIGHUP: what is under way ends, then this holds: " + changed_settings_);
+  next_action_ = NextAction::reload;
 }
 
-void Daemon::drop_check() noexcept {
-  if (!check_) return;
-  ::kill(*check_, SIGKILL);
-  ::waitpid(*check_, nullptr, 0);
-  check_.reset();
+void Daemon::cancel_config_check() noexcept {
+  if (!config_check_pid_) return;
+  ::kill(*config_check_pid_, SIGKILL);
+  ::waitpid(*config_check_pid_, nullptr, 0);
+  config_check_pid_.reset();
 }
 
 // Only this thread's children: the programs of exec: are those of the workers, who need their exit statuses. As
@@ -152,7 +152,7 @@ void Daemon::drop_check() noexcept {
 void Daemon::reap_children() {
   int status = 0;
   for (pid_t child = 0; (child = ::waitpid(-1, &status, WNOHANG | __WNOTHREAD)) > 0;)
-    if (child == check_) judge_check(WIFEXITED(status) && WEXITSTATUS(status) == 0);
+    if (child == config_check_pid_) finish_config_check(WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
 }  // namespace waybill::cli

@@ -38,23 +38,23 @@ class Daemon {
   void go_on() const;
 
  private:
-  enum class Next { run, reload, end };
+  enum class NextAction { run, reload, end };
 
   void announce() const;
   void await_signal();
   void leave_signals() const;
-  void begin_check();
-  void judge_check(bool is_sound);
-  void drop_check() noexcept;
+  void begin_config_check();
+  void finish_config_check(bool is_sound);
+  void cancel_config_check() noexcept;
   void reap_children();
 
   const LogSink log_;
   sigset_t signals_{};
-  Next next_{Next::run};
-  std::chrono::steady_clock::time_point told_to_end_{};
-  bool hurried_{false};         ///< by a second Ctrl-C
-  std::optional<pid_t> check_;  ///< while one runs
-  std::string changed_;         ///< the files that it is about
+  NextAction next_action_{NextAction::run};
+  std::chrono::steady_clock::time_point stop_requested_at_{};
+  bool is_stop_forced_{false};             ///< A second Ctrl-C has come.
+  std::optional<pid_t> config_check_pid_;  ///< It is set while a child process checks changed settings.
+  std::string changed_settings_;           ///< Names the files that this check is about.
 };
 
 }  // namespace waybill::cli

@@ -76,8 +76,8 @@ bool holds_file(const fs::path& process, const HeldFile& file) {
   return !seen && ::stat(process.c_str(), &info) == 0 && info.st_uid == file.user;
 }
 
-void require_predecessor(const std::string& place, const std::vector<HeldFile>& files, const std::string& verb,
-                         const LogSink& log) {
+void require_held_by_same_verb(const std::string& place, const std::vector<HeldFile>& files, const std::string& verb,
+                               const LogSink& log) {
   const fs::path parent = "/proc/" + std::to_string(::getppid());
   const bool is_reload = runs_verb(parent, verb);
   for (const fs::path& process : is_reload ? std::vector{parent} : entries_in("/proc")) {
@@ -142,7 +142,7 @@ void ListenCheck::address(const server::ListenAddress& address) {
       refuse_place_twice(place);
   if (address.port != 0) addresses_.push_back({host, address.port});
   if (const int error = try_to_bind(*found); error == EADDRINUSE)
-    require_predecessor(place, sockets_listening_on(address.port), verb_, log_);
+    require_held_by_same_verb(place, sockets_listening_on(address.port), verb_, log_);
   else if (error != 0)
     refuse_place(place, error);
 }
@@ -168,7 +168,7 @@ void ListenCheck::socket_path(const std::string& path) {
   if (file < 0) refuse_place(path, "its lock file " + lock + " can't be written");
   const bool is_free = ::flock(file, LOCK_SH | LOCK_NB) == 0;
   ::close(file);
-  if (!is_free) require_predecessor(path, {{lock, info.st_uid}}, verb_, log_);
+  if (!is_free) require_held_by_same_verb(path, {{lock, info.st_uid}}, verb_, log_);
 }
 
 }  // namespace waybill::cli

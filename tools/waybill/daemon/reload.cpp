@@ -32,13 +32,13 @@ constexpr const char* kOwnProgram = "/proc/self/exe";
 
 using TextsByPath = std::map<std::string, std::string>;
 
-struct Handover {
+struct ReloadHandover {
   TextsByPath old;  ///< The texts of the last run that worked; empty when there is no way back.
   bool use_old{false};
 };
 
-Handover take_handover() {
-  Handover handover;
+ReloadHandover take_handover() {
+  ReloadHandover handover;
   const char* descriptor = std::getenv(kHandoverVariable);
   if (descriptor == nullptr) return handover;
   std::ifstream stream(std::string{"/proc/self/fd/"} + descriptor);
@@ -48,7 +48,7 @@ Handover take_handover() {
   return handover;
 }
 
-void leave_handover(const Handover& handover) {
+void leave_handover(const ReloadHandover& handover) {
   std::ostringstream stream;
   stream << handover.use_old;
   for (const auto& [path, text] : handover.old) stream << std::quoted(path) << std::quoted(text);
@@ -59,13 +59,13 @@ void leave_handover(const Handover& handover) {
   ::setenv(kHandoverVariable, std::to_string(file).c_str(), 1);
 }
 
-struct ThisRun {
-  Handover given{take_handover()};
+struct SettingsOfThisRun {
+  ReloadHandover given{take_handover()};
   TextsByPath read;
 };
 
-ThisRun& this_run() {
-  static ThisRun run;
+SettingsOfThisRun& this_run() {
+  static SettingsOfThisRun run;
   return run;
 }
 
@@ -85,7 +85,7 @@ std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
   return pointers;
 }
 
-[[noreturn]] void run_again_with(const Handover& handover) {
+[[noreturn]] void run_again_with(const ReloadHandover& handover) {
   std::vector<std::string> arguments = own_arguments();
   // Not closed at once: the thread of a delivery that does not end may still use them.
   ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
@@ -105,7 +105,7 @@ bool file_differs(const std::string& path, const std::string& text) {
   }
 }
 
-bool is_told_to_end_within(time_t seconds) {
+bool gets_stop_signal_within(time_t seconds) {
   sigset_t ends;
   sigemptyset(&ends);
   sigaddset(&ends, SIGINT);
@@ -141,13 +141,13 @@ std::optional<pid_t> start_check() {
 
 void run_again() { run_again_with({this_run().read, false}); }
 
-bool went_back() { return this_run().given.use_old; }
+bool was_reload_rolled_back() { return this_run().given.use_old; }
 
-void forget_way_back() { this_run().given = {}; }
+void discard_rollback_settings() { this_run().given = {}; }
 
 void go_back_if_reload_failed() {
-  const Handover& given = this_run().given;
-  if (given.old.empty() || is_told_to_end_within(given.use_old ? 1 : 0)) return;
+  const ReloadHandover& given = this_run().given;
+  if (given.old.empty() || gets_stop_signal_within(given.use_old ? 1 : 0)) return;
   run_again_with({given.old, !given.use_old});
 }
 

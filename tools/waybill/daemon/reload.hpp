@@ -23,9 +23,9 @@ namespace waybill::cli {
 [[noreturn]] void run_again();
 
 /// Returns whether this run was rolled back to the old settings, because the new ones did not start.
-[[nodiscard]] bool went_back();
+[[nodiscard]] bool was_reload_rolled_back();
 /// Discards the old settings, so that no rollback follows when this run ends.
-void forget_way_back();
+void discard_rollback_settings();
 /// The last thing that main() does. Does not return when this run came of a reload and could not start: the old
 /// settings are tried then, and if they fail as well, new and old in turn until SIGINT or SIGTERM.
 void go_back_if_reload_failed();

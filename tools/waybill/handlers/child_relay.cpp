@@ -26,7 +26,7 @@ namespace waybill::cli {
 namespace {
 
 /// Moves a standard stream out of the reach of other code and of child processes.
-int take_stream(int standard) {
+int move_to_private_descriptor(int standard) {
   const int taken = ::fcntl(standard, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
   const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (taken < 0 || nothing < 0 || ::dup2(nothing, standard) < 0)
@@ -36,7 +36,7 @@ int take_stream(int standard) {
 }
 
 /// Undoes what this process has inherited from the service, and is meant for the service alone.
-void separate_from_service() {
+void drop_inherited_process_state() {
   ::setpgid(0, 0);
   for (const char* name : {"NOTIFY_SOCKET", "WATCHDOG_USEC"}) ::unsetenv(name);
   std::signal(SIGPIPE, SIG_IGN);
@@ -92,7 +92,7 @@ TransportRegistry::Entry service_entry(transports::ServiceLink& link, Duration t
   return {open, "service:", "the handlers of the service that has started this relay", kOptions};
 }
 
-void add_zone_of_driver(const StartMessage& start, Session& session) {
+void add_time_zone_of_driver(const StartMessage& start, Session& session) {
   Url url = Url::parse(start.store);
   const std::string zone = survey::zone_for_new_store(start.driver_url, url, session.open_context(OpenMode::read_only));
   if (zone.empty()) return;
@@ -121,9 +121,9 @@ int run_for_service(RelayArguments& arguments, Session& session, const std::func
   if (arguments.check) throw ConfigError("a relay for handlers can't be checked or reloaded; restart its service");
   if (!session.common.listed.empty())
     throw ConfigError("a relay for handlers serves only its service's store; leave the [[store]] sections out");
-  separate_from_service();
+  drop_inherited_process_state();
   StatusAnswers status;
-  transports::ServiceLink link{{take_stream(STDIN_FILENO), take_stream(STDOUT_FILENO)}};
+  transports::ServiceLink link{{move_to_private_descriptor(STDIN_FILENO), move_to_private_descriptor(STDOUT_FILENO)}};
   const StartMessage start = StartMessage::parse(link.read_line());
   if (arguments.drain && !start.drain)
     throw ConfigError("a relay for handlers runs as long as its service does; leave --drain out");
@@ -132,7 +132,7 @@ int run_for_service(RelayArguments& arguments, Session& session, const std::func
   session.common.store = start.store;
   arguments.create_tables = arguments.create_tables || start.create_tables;
   if (start.create_tables && session.common.preset.empty()) session.common.preset = "production";
-  if (arguments.create_tables) add_zone_of_driver(start, session);
+  if (arguments.create_tables) add_time_zone_of_driver(start, session);
   if (start.handlers.types.empty()) {
     if (arguments.create_tables) create_missing_tables(session);
     return kDone;

@@ -26,24 +26,25 @@ class ServiceVerdicts {
   /// a slow count is left for the next answer.
   [[nodiscard]] HealthVerdict next() {
     const Clock::time_point deadline = Clock::now() + std::chrono::seconds{4};
-    const StoreStatus own = settled_status();
+    const StoreStatus own = status_after_transients();
     try {
-      if (!facts_.valid() || (Clock::now() > outdated_at_ && is_read_by(Clock::now()))) begin_reading();
-      if (!is_read_by(deadline)) return unknown_health("the store's events are still being counted", own);
-      return judge_health(facts_.get(), own, {.warns_of_own_routes = true});
+      if (!pending_health_facts_.valid() || (Clock::now() > outdated_at_ && await_facts_until(Clock::now())))
+        begin_reading();
+      if (!await_facts_until(deadline)) return unknown_health("the store's events are still being counted", own);
+      return judge_health(pending_health_facts_.get(), own, {.warns_of_own_routes = true});
     } catch (const std::exception& error) {
       return unknown_health(error.what(), own);
     }
   }
 
  private:
-  [[nodiscard]] bool is_read_by(Clock::time_point time) const {
-    return facts_.wait_until(time) == std::future_status::ready;
+  [[nodiscard]] bool await_facts_until(Clock::time_point time) const {
+    return pending_health_facts_.wait_until(time) == std::future_status::ready;
   }
 
   void begin_reading() {
     outdated_at_ = Clock::now() + std::chrono::minutes{2};
-    facts_ = detail::start_async(std::launch::async, [this] {
+    pending_health_facts_ = detail::start_async(std::launch::async, [this] {
       HealthFacts facts;
       relay_.inspect([&](IEventRepository& store) { facts = read_health_facts(store, expected_sources(session_)); });
       return facts;
@@ -51,7 +52,7 @@ class ServiceVerdicts {
   }
 
   /// A start, a change of the store's rules or a single deadlock is over in a moment, and must not fail a probe.
-  [[nodiscard]] StoreStatus settled_status() const {
+  [[nodiscard]] StoreStatus status_after_transients() const {
     const Clock::time_point deadline = Clock::now() + std::chrono::milliseconds{500};
     for (;; std::this_thread::sleep_for(std::chrono::milliseconds{20}))
       if (StoreStatus status = relay_.status(); status.problem.empty() || Clock::now() >= deadline) return status;
@@ -60,7 +61,7 @@ class ServiceVerdicts {
   const RelayService& relay_;
   const Session& session_;
   Clock::time_point outdated_at_{};
-  std::future<HealthFacts> facts_;  ///< It comes last, because its destructor waits for the reading.
+  std::future<HealthFacts> pending_health_facts_;  ///< It comes last, because its destructor waits for the reading.
 };
 
 std::string status_message(const HealthVerdict& verdict, const RelayService& relay, const Session& session) {

@@ -61,7 +61,7 @@ constexpr auto kHistograms = std::to_array<Description>({
     {"event_age_at_delivery_seconds", "This much time passed between an event's create_time and its delivery."},
 });
 
-MetricsPage& counter_on(MetricsPage& page, const Description& description) {
+MetricsPage& begin_counter(MetricsPage& page, const Description& description) {
   return page.metric(kPrefix + std::string{description.name}, MetricsPage::Type::counter, description.help);
 }
 
@@ -88,8 +88,8 @@ std::string number(double value) {
 }  // namespace
 
 MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help, Combine combine) {
-  for (current_ = 0; current_ < families_.size(); ++current_)
-    if (families_[current_].name == name) return *this;
+  for (current_family_index_ = 0; current_family_index_ < families_.size(); ++current_family_index_)
+    if (families_[current_family_index_].name == name) return *this;
   families_.push_back({std::string{name}, type, std::string{help}, combine, {}});
   return *this;
 }
@@ -99,8 +99,9 @@ MetricsPage& MetricsPage::sample(double value, const LabelList& labels, std::str
   for (const auto& [name, label] : labels)  // One byte that is not UTF-8 would fail the whole scrape.
     if (!label.empty())
       added.labels.emplace_back(name, utf8_length(label) ? std::string{label} : printable_line(label));
-  Family& family = families_[current_];
-  const auto [position, is_new] = positions_.try_emplace(series_text(family.name, added), family.samples.size());
+  Family& family = families_[current_family_index_];
+  const auto [position, is_new] =
+      sample_index_by_series_.try_emplace(series_text(family.name, added), family.samples.size());
   if (is_new) {
     family.samples.push_back(std::move(added));
   } else if (double& known = family.samples[position->second].value; family.combine == Combine::sum) {
@@ -172,7 +173,7 @@ void Metrics::write(MetricsPage& page) const {
   const std::lock_guard lock(mutex_);
   const auto delivered = counters_.find(kDelivered);
   for (const Description& description : kCounters) {
-    counter_on(page, description);
+    begin_counter(page, description);
     if (description.zero == Zero::at_start) page.sample(0);
     if (description.zero == Zero::with_each_type && delivered != counters_.end())
       for (const auto& [key, value] : delivered->second)
@@ -181,9 +182,9 @@ void Metrics::write(MetricsPage& page) const {
     if (series == counters_.end()) continue;
     for (const auto& [key, count] : series->second) {
       const auto value = static_cast<double>(count);
-      counter_on(page, description).sample(value, {{"route", key.first}, {"event_type", key.second}});
+      begin_counter(page, description).sample(value, {{"route", key.first}, {"event_type", key.second}});
       if (description.kind.empty()) continue;
-      counter_on(page, kFailures).sample(value, {{"route", key.first}, {"kind", description.kind}});
+      begin_counter(page, kFailures).sample(value, {{"route", key.first}, {"kind", description.kind}});
     }
   }
   for (const Description& description : kHistograms) {
@@ -206,9 +207,9 @@ void Metrics::write(MetricsPage& page) const {
 void Metrics::write_zeros(MetricsPage& page, std::string_view route) {
   for (const Description& description : kCounters) {
     if (description.zero == Zero::at_start || description.zero == Zero::never) continue;
-    counter_on(page, description).sample(0, {{"route", route}});
+    begin_counter(page, description).sample(0, {{"route", route}});
     if (!description.kind.empty())
-      counter_on(page, kFailures).sample(0, {{"route", route}, {"kind", description.kind}});
+      begin_counter(page, kFailures).sample(0, {{"route", route}, {"kind", description.kind}});
   }
 }
 

@@ -51,8 +51,9 @@ class MetricsPage {
 
  private:
   std::vector<Family> families_;
-  std::size_t current_{0};                        ///< The metric at this position takes the next sample.
-  std::map<std::string, std::size_t> positions_;  ///< The map finds a series, by its text, among its metric's samples.
+  std::size_t current_family_index_{0};  ///< The metric at this position takes the next sample.
+  std::map<std::string, std::size_t>
+      sample_index_by_series_;  ///< The map finds a series, by its text, among its metric's samples.
 };
 
 /// A counter with one label, whose values are known in advance. Thread-safe.
@@ -95,7 +96,7 @@ class Metrics final : public ITelemetry {
     double sum{0};
   };
   using Key = std::pair<std::string, std::string>;  ///< A key holds the route and the event type.
-  struct Less {
+  struct LabelsLess {
     using is_transparent = void;
     static Labels view(const Key& key) { return {key.first, key.second}; }
     static const Labels& view(const Labels& labels) { return labels; }
@@ -107,7 +108,7 @@ class Metrics final : public ITelemetry {
     }
   };
   template <class Value>
-  using Series = std::map<std::string, std::map<Key, Value, Less>, std::less<>>;
+  using Series = std::map<std::string, std::map<Key, Value, LabelsLess>, std::less<>>;
 
   /// The caller holds the mutex.
   template <class Value>

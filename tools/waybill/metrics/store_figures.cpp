@@ -112,11 +112,11 @@ StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Mem
       file_(std::move(file)),
       log_(std::move(log)),
       expected_sources_(std::move(expected_sources)),
-      own_(std::move(own)),
-      memory_(memory),
-      keep_(std::move(keep)) {
-  (void)cost_.add(Duration{0});  // The first count may wait for a lock too.
-  counting_.start([this](bool /*woken*/) { return puts_off_count() ? kAskPaceEvery : take_turn(); });
+      get_own_status_(std::move(own)),
+      persistence_(memory),
+      on_figures_saved_(std::move(keep)) {
+  (void)typical_count_time_.add(Duration{0});  // The first count may wait for a lock too.
+  counting_task_.start([this](bool /*woken*/) { return postpones_count() ? kAskPaceEvery : take_turn(); });
 }
 
 // A large store is counted minutes apart, but whether a subscription is down costs little to read at any size.
@@ -126,15 +126,16 @@ Duration StoreFigures::take_turn() {
     return figures != nullptr && !figures->subscriptions.empty() && problem().empty();
   };
   const Duration begun = steady_time();
-  const bool counts = begun >= count_again_ || !has_subscriptions();
+  const bool counts = begun >= next_count_at_ || !has_subscriptions();
   refresh(counts);
   const Duration ended = steady_time();
   const Duration took = ended - begun;
   // One slow count does not show that counting is costly, but is not repeated at once either.
   if (counts)
-    count_again_ = ended + std::max(pause_after_count(cost_.add(took), rows_counted(last_count().get())),
-                                    std::min<Duration>(took, kLongestDoubt));
-  const Duration pause = std::max(count_again_ - ended, Duration{0});
+    next_count_at_ =
+        ended + std::max(pause_after_count(typical_count_time_.add(took), rows_counted(last_count().get())),
+                         std::min<Duration>(took, kLongestDoubt));
+  const Duration pause = std::max(next_count_at_ - ended, Duration{0});
   if (!has_subscriptions()) return pause;
   return std::min(pause, kRenewalPacing.pause_after(counts ? Duration{0} : took));
 }
@@ -148,12 +149,13 @@ Duration pause_after_count(Duration took, std::uint64_t rows) {
   return Pacing{100, std::chrono::seconds{1}, longest}.pause_after(took);
 }
 
-bool StoreFigures::puts_off_count() {
+bool StoreFigures::postpones_count() {
   const IdlePace pace = own_status().pace;
   const Duration now = steady_time();
   const std::lock_guard lock(mutex_);
-  if (!std::exchange(is_wanted_, false) && pace.is_slow() && problem_.empty() && now - counted_at_ < pace.count()) {
-    is_put_off_ = true;
+  if (!std::exchange(is_count_requested_, false) && pace.is_slow() && problem_.empty() &&
+      now - counted_at_ < pace.count()) {
+    is_count_postponed_ = true;
     return true;
   }
   counted_at_ = now;
@@ -164,16 +166,16 @@ void StoreFigures::refresh(bool counts_anew) noexcept {
   std::string problem;
   try {
     if (store_ == nullptr) store_ = open_();
-    if (memory_ == Memory::store && last_count() == nullptr) recall();
+    if (persistence_ == Memory::store && last_count() == nullptr) load_saved_figures();
     StoreCounts counts = counts_anew ? count_store(*store_) : static_cast<const StoreCounts&>(*last_count());
     if (!counts_anew) renew_subscriptions(*store_, counts);
-    if (const auto now = std::chrono::steady_clock::now(); now >= find_again_) {
+    if (const auto now = std::chrono::steady_clock::now(); now >= next_findings_at_) {
       findings_ = writer_findings(*store_);
-      find_again_ = now + kFindEvery;
+      next_findings_at_ = now + kFindEvery;
     }
     counts.findings = findings_;
     publish(read_figures(*store_, expected_sources_, std::move(counts)));
-    if (memory_ == Memory::store) remember();
+    if (persistence_ == Memory::store) save_figures_if_due();
   } catch (const std::exception& error) {
     problem = error.what();
     store_.reset();
@@ -182,8 +184,8 @@ void StoreFigures::refresh(bool counts_anew) noexcept {
   const std::lock_guard lock(mutex_);
   if (problem_.empty() && log_) log_(LogLevel::warning, "counting the store's events: " + problem);
   problem_ = std::move(problem);
-  is_put_off_ = false;
-  counted_.notify_all();
+  is_count_postponed_ = false;
+  count_finished_.notify_all();
 }
 
 void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
@@ -191,12 +193,12 @@ void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
   timeline_.add(figures->time, figures->stats);
   latest_ = std::move(figures);
   problem_.clear();
-  is_put_off_ = false;
-  counted_.notify_all();
+  is_count_postponed_ = false;
+  count_finished_.notify_all();
 }
 
 /// Publishes the figures that an earlier process has saved, but counts anew what is quick to count.
-void StoreFigures::recall() {
+void StoreFigures::load_saved_figures() {
   const Json note = Json::parse(store_->note(notes::kFigures).value_or(""), nullptr, false);
   if (!note.is_object()) return;
   StoreCounts counts;
@@ -227,10 +229,10 @@ void StoreFigures::recall() {
   publish(std::move(figures));
 }
 
-void StoreFigures::remember() {
+void StoreFigures::save_figures_if_due() {
   const auto figures = last_count();
-  if (figures->time < remembered_ + kRememberEvery) return;
-  remembered_ = figures->time;
+  if (figures->time < last_saved_at_ + kRememberEvery) return;
+  last_saved_at_ = figures->time;
   const Stats& stats = figures->stats;
   Json note{{"time", figures->time.time_since_epoch().count()},
             {"by_status", stats.by_status},
@@ -244,7 +246,7 @@ void StoreFigures::remember() {
   }
   try {
     store_->set_note(notes::kFigures, note.dump());
-    if (keep_) keep_(*store_, *figures);
+    if (on_figures_saved_) on_figures_saved_(*store_, *figures);
   } catch (const StorageError&) {
     // Then the next server counts before it answers. The next count reports a store that is unavailable.
   }
@@ -252,9 +254,9 @@ void StoreFigures::remember() {
 
 std::shared_ptr<const Figures> StoreFigures::latest(Duration patience) const {
   std::unique_lock lock(mutex_);
-  is_wanted_ = true;
-  counted_.wait_for(lock, kWaitForFresh, [this] { return !is_put_off_; });
-  counted_.wait_for(lock, patience, [this] { return latest_ != nullptr; });
+  is_count_requested_ = true;
+  count_finished_.wait_for(lock, kWaitForFresh, [this] { return !is_count_postponed_; });
+  count_finished_.wait_for(lock, patience, [this] { return latest_ != nullptr; });
   return latest_;
 }
 

@@ -53,7 +53,7 @@ class StoreFigures {
 
   [[nodiscard]] const StoreFile& file() const noexcept { return file_; }
   [[nodiscard]] const std::vector<std::string>& expected_sources() const noexcept { return expected_sources_; }
-  [[nodiscard]] StoreStatus own_status() const { return own_ ? own_() : StoreStatus{}; }
+  [[nodiscard]] StoreStatus own_status() const { return get_own_status_ ? get_own_status_() : StoreStatus{}; }
 
   /// Waits up to `patience` for the first count, and returns nullptr if there is none by then. If counts have slowed
   /// down, it waits a moment for a new one.
@@ -68,39 +68,39 @@ class StoreFigures {
   void write(MetricsPage& page, const StoreStatus& own = {}) const;
 
  private:
-  [[nodiscard]] bool puts_off_count();
+  [[nodiscard]] bool postpones_count();
   [[nodiscard]] std::shared_ptr<const Figures> last_count() const;
   [[nodiscard]] Duration take_turn();
   void refresh(bool counts_anew) noexcept;
   void publish(std::shared_ptr<const Figures> figures);
-  void recall();
-  void remember();
+  void load_saved_figures();
+  void save_figures_if_due();
   void write_file(MetricsPage& page) const;
 
   const OpenRepository open_;
   const StoreFile file_;
   const LogSink log_;
   const std::vector<std::string> expected_sources_;
-  const OwnStatus own_;
+  const OwnStatus get_own_status_;
   // These belong to the thread that counts.
-  Memory memory_;
-  Keep keep_;
+  Memory persistence_;
+  Keep on_figures_saved_;
   std::unique_ptr<IEventRepository> store_;
-  Timestamp remembered_{};
-  TypicalCost cost_;
-  Duration counted_at_{0};   ///< The last look began at this steady time.
-  Duration count_again_{0};  ///< The next count is due at this steady time.
+  Timestamp last_saved_at_{};
+  TypicalCost typical_count_time_;
+  Duration counted_at_{0};     ///< The last look began at this steady time.
+  Duration next_count_at_{0};  ///< The next count is due at this steady time.
   std::vector<Finding> findings_;
-  std::chrono::steady_clock::time_point find_again_{};
+  std::chrono::steady_clock::time_point next_findings_at_{};
 
   mutable std::mutex mutex_;
-  mutable std::condition_variable counted_;
+  mutable std::condition_variable count_finished_;
   std::shared_ptr<const Figures> latest_;
   Timeline timeline_;
   std::string problem_;
-  bool is_put_off_{false};         ///< A count is overdue, because the relay is slow.
-  mutable bool is_wanted_{false};  ///< Somebody has asked for latest() since the last count.
-  PeriodicTask counting_;          ///< The task comes last, so that it ends first.
+  bool is_count_postponed_{false};          ///< A count is overdue, because the relay is slow.
+  mutable bool is_count_requested_{false};  ///< Somebody has asked for latest() since the last count.
+  PeriodicTask counting_task_;              ///< The task comes last, so that it ends first.
 };
 
 /// Returns the pause after a count of so many rows: a hundred times as long as it took, and 10 minutes at most. A count

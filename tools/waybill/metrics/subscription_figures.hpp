@@ -1,5 +1,5 @@
 #pragma once
-// The metrics of a store's subscriptions.
+// Writes the Prometheus metrics of a store's subscriptions.
 
 #include <vector>
 

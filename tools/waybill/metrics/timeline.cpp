@@ -13,7 +13,7 @@ using std::chrono::minutes;
 /// The dashboard shows single minutes this far back.
 constexpr minutes kMinutes{121};
 
-std::uint64_t growth(std::int64_t before, std::int64_t after) {
+std::uint64_t counter_increase(std::int64_t before, std::int64_t after) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(0, after - before));
 }
 
@@ -57,8 +57,9 @@ std::vector<Activity> Timeline::last(minutes step, std::size_t count) const {
   for (Timestamp begin = std::max(first, begin_of(minutes_.front().time)); begin <= last; begin += step) {
     const Sample& before = at(begin);
     const Sample& after = at(begin + step);
-    activity.push_back({begin, growth(before.accepted, after.accepted), growth(before.delivered, after.delivered),
-                        growth(before.failed, after.failed)});
+    activity.push_back({begin, counter_increase(before.accepted, after.accepted),
+                        counter_increase(before.delivered, after.delivered),
+                        counter_increase(before.failed, after.failed)});
   }
   return activity;
 }

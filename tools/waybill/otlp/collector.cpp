@@ -22,7 +22,7 @@ curl_socket_t open_private_socket(void* /*data*/, curlsocktype /*purpose*/, curl
 }  // namespace
 
 Collector::Collector(const Target& target, Duration timeout, std::function<bool()> gives_up, LogSink log)
-    : name_(redact_url(target.url)), gives_up_(std::move(gives_up)), log_(std::move(log)) {
+    : name_(redact_url(target.url)), should_abort_(std::move(gives_up)), log_(std::move(log)) {
   if (!curl_) throw ConfigError("--otlp: libcurl does not start");
   add_header("Content-Type: application/json");
   add_header("Expect:");
@@ -34,7 +34,7 @@ Collector::Collector(const Target& target, Duration timeout, std::function<bool(
   set(CURLOPT_QUICK_EXIT, 1L);  // Otherwise a silent name server outlasts any timeout.
   set(CURLOPT_TIMEOUT_MS, std::chrono::duration_cast<std::chrono::duration<long, std::milli>>(timeout).count());
   set(CURLOPT_OPENSOCKETFUNCTION, open_private_socket);
-  set(CURLOPT_WRITEFUNCTION, take_answer);
+  set(CURLOPT_WRITEFUNCTION, on_response_bytes);
   set(CURLOPT_WRITEDATA, this);
   set(CURLOPT_XFERINFOFUNCTION, on_progress);
   set(CURLOPT_XFERINFODATA, this);
@@ -51,16 +51,16 @@ Reply Collector::post(const std::string& body) {
   answer_.clear();
   set(CURLOPT_POSTFIELDS, body.c_str());
   if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK) {
-    tell(code == CURLE_ABORTED_BY_CALLBACK ? "no answer in time" : curl_easy_strerror(code));
+    log_if_state_changed(code == CURLE_ABORTED_BY_CALLBACK ? "no answer in time" : curl_easy_strerror(code));
     return {false, Duration{0}};
   }
   long status = 0;
   curl_easy_getinfo(curl_.get(), CURLINFO_RESPONSE_CODE, &status);
   if (status / 100 == 2) {
-    tell(partial_failure(answer_));
+    log_if_state_changed(partial_failure(answer_));
     return {true, std::nullopt};
   }
-  tell("HTTP " + std::to_string(status));                          // The answer is left out, as it may repeat a key.
+  log_if_state_changed("HTTP " + std::to_string(status));          // The answer is left out, as it may repeat a key.
   if (status != 429 && (status < 502 || status > 504)) return {};  // OTLP allows a retry only for these.
   curl_off_t seconds = 0;
   curl_easy_getinfo(curl_.get(), CURLINFO_RETRY_AFTER, &seconds);
@@ -71,7 +71,7 @@ void Collector::add_header(const std::string& line) {
   headers_.reset(curl_slist_append(headers_.release(), line.c_str()));
 }
 
-void Collector::tell(const std::string& problem) {
+void Collector::log_if_state_changed(const std::string& problem) {
   if (failing_ == !problem.empty()) return;
   failing_ = !failing_;
   if (failing_)
@@ -80,7 +80,7 @@ void Collector::tell(const std::string& problem) {
     log_(LogLevel::info, "OpenTelemetry: " + name_ + " works again");
 }
 
-std::size_t Collector::take_answer(char* bytes, std::size_t /*size*/, std::size_t count, void* self) {
+std::size_t Collector::on_response_bytes(char* bytes, std::size_t /*size*/, std::size_t count, void* self) {
   constexpr std::size_t kLongestAnswer = 4096;
   std::string& answer = static_cast<Collector*>(self)->answer_;
   answer.append(bytes, std::min(count, kLongestAnswer - answer.size()));
@@ -88,7 +88,7 @@ std::size_t Collector::take_answer(char* bytes, std::size_t /*size*/, std::size_
 }
 
 int Collector::on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<Collector*>(self)->gives_up_() ? 1 : 0;
+  return static_cast<Collector*>(self)->should_abort_() ? 1 : 0;
 }
 
 }  // namespace waybill::otlp

@@ -34,12 +34,12 @@ class Collector {
     curl_easy_setopt(curl_.get(), option, value);
   }
   void add_header(const std::string& line);
-  void tell(const std::string& problem);
-  static std::size_t take_answer(char* bytes, std::size_t size, std::size_t count, void* self);
+  void log_if_state_changed(const std::string& problem);
+  static std::size_t on_response_bytes(char* bytes, std::size_t size, std::size_t count, void* self);
   static int on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t);
 
   const std::string name_;
-  const std::function<bool()> gives_up_;
+  const std::function<bool()> should_abort_;
   const LogSink log_;
   std::string answer_;
   bool failing_{false};

@@ -15,10 +15,12 @@
 namespace waybill::otlp {
 
 Exporter::Exporter(Settings settings, LogSink log)
-    : settings_(std::move(settings)), log_(std::move(log)), batch_(std::min<std::size_t>(512, settings_.most_spans)) {
+    : settings_(std::move(settings)),
+      log_(std::move(log)),
+      spans_per_request_(std::min<std::size_t>(512, settings_.most_spans)) {
   const auto gives_up = [this] { return is_overdue(); };
-  if (settings_.traces) traces_.emplace(*settings_.traces, settings_.timeout, gives_up, log_);
-  if (settings_.metrics) metrics_.emplace(*settings_.metrics, settings_.timeout, gives_up, log_);
+  if (settings_.traces) trace_collector_.emplace(*settings_.traces, settings_.timeout, gives_up, log_);
+  if (settings_.metrics) metric_collector_.emplace(*settings_.metrics, settings_.timeout, gives_up, log_);
 }
 
 std::size_t Exporter::room() const {
@@ -31,12 +33,12 @@ void Exporter::add(std::vector<Span> spans, std::size_t sampled) {
   const std::size_t before = queue_.size();
   spans.resize(std::min(spans.size(), settings_.most_spans - before));
   std::move(spans.begin(), spans.end(), std::back_inserter(queue_));
-  dropped_ += sampled - spans.size();
-  if (before < batch_ && queue_.size() >= batch_) changed_.notify_one();
+  dropped_spans_ += sampled - spans.size();
+  if (before < spans_per_request_ && queue_.size() >= spans_per_request_) changed_.notify_one();
 }
 
 void Exporter::start(cli::Observer::WriteMetrics write) {
-  write_ = std::move(write);
+  write_metrics_ = std::move(write);
   thread_ = detail::start_thread([this] { run(); });
 }
 
@@ -52,13 +54,13 @@ void Exporter::stop() {
 void Exporter::run() {
   try {
     send_until_stopped();
-    while (unsent() > 0 && !is_overdue()) {
+    while (unsent_span_count() > 0 && !is_overdue()) {
       send_spans();
-      if (in_request_ > 0) break;
+      if (spans_in_request_ > 0) break;
     }
-    dropped_ += unsent();
+    dropped_spans_ += unsent_span_count();
     if (!is_overdue()) send_metrics();
-    tell_of_dropped();
+    log_dropped_spans();
   } catch (const std::exception& error) {
     log_(LogLevel::error, std::string{"OpenTelemetry: nothing more is exported: "} + error.what());
   }
@@ -68,57 +70,59 @@ void Exporter::send_until_stopped() {
   Clock::time_point spans_due = Clock::now() + settings_.span_delay;
   Clock::time_point metrics_due = Clock::now() + settings_.metric_interval;
   while (wait_until(std::min(spans_due, metrics_due))) {
-    if (in_request_ == 0 || Clock::now() >= spans_due) spans_due = send_spans();
+    if (spans_in_request_ == 0 || Clock::now() >= spans_due) spans_due = send_spans();
     if (Clock::now() < metrics_due) continue;
     send_metrics();
-    tell_of_dropped();
+    log_dropped_spans();
     metrics_due = Clock::now() + settings_.metric_interval;
   }
 }
 
 bool Exporter::wait_until(Clock::time_point time) {
   std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, time, [this] { return deadline_ || (in_request_ == 0 && queue_.size() >= batch_); });
+  changed_.wait_until(lock, time,
+                      [this] { return deadline_ || (spans_in_request_ == 0 && queue_.size() >= spans_per_request_); });
   return !deadline_;
 }
 
 Exporter::Clock::time_point Exporter::send_spans() {
-  if (!traces_ || unsent() == 0) return Clock::now() + settings_.span_delay;
-  if (in_request_ == 0) {
+  if (!trace_collector_ || unsent_span_count() == 0) return Clock::now() + settings_.span_delay;
+  if (spans_in_request_ == 0) {
     std::vector<Span> spans;
-    spans.reserve(batch_);
+    spans.reserve(spans_per_request_);
     std::unique_lock lock(mutex_);
-    for (; !queue_.empty() && spans.size() < batch_; queue_.pop_front()) spans.push_back(std::move(queue_.front()));
+    for (; !queue_.empty() && spans.size() < spans_per_request_; queue_.pop_front())
+      spans.push_back(std::move(queue_.front()));
     lock.unlock();
     request_ = traces_message(settings_.resource, spans);
-    in_request_ = spans.size();
+    spans_in_request_ = spans.size();
     backoff_ = Duration{0};
   }
-  const Reply reply = traces_->post(request_);
+  const Reply reply = trace_collector_->post(request_);
   if (reply.again) {
     backoff_ = std::clamp<Duration>(2 * backoff_, std::chrono::milliseconds{250}, std::chrono::seconds{30});
     return Clock::now() + std::max(backoff_, *reply.again);
   }
-  if (!reply.taken) dropped_ += in_request_;
-  in_request_ = 0;
+  if (!reply.taken) dropped_spans_ += spans_in_request_;
+  spans_in_request_ = 0;
   return Clock::now() + settings_.span_delay;
 }
 
 // Metrics are not sent again, because they are cumulative and the next export covers them.
 void Exporter::send_metrics() {
-  if (!metrics_ || !write_) return;
+  if (!metric_collector_ || !write_metrics_) return;
   server::MetricsPage page;
-  write_(page);
+  write_metrics_(page);
   server::write_process(page);
   page.metric("waybill_spans_dropped_total", server::MetricsPage::Type::counter,
               "Spans that found the queue full, or whose request the collector refused.")
-      .sample(static_cast<double>(dropped_));
-  metrics_->post(metrics_message(settings_.resource, page, {started_, SystemClock{}.now()}));
+      .sample(static_cast<double>(dropped_spans_));
+  metric_collector_->post(metrics_message(settings_.resource, page, {started_, SystemClock{}.now()}));
 }
 
-std::size_t Exporter::unsent() const {
+std::size_t Exporter::unsent_span_count() const {
   const std::lock_guard lock(mutex_);
-  return in_request_ + queue_.size();
+  return spans_in_request_ + queue_.size();
 }
 
 bool Exporter::is_overdue() const {
@@ -126,9 +130,9 @@ bool Exporter::is_overdue() const {
   return deadline_ && Clock::now() >= *deadline_;
 }
 
-void Exporter::tell_of_dropped() {
-  const std::uint64_t more = dropped_ - told_;
-  told_ += more;
+void Exporter::log_dropped_spans() {
+  const std::uint64_t more = dropped_spans_ - logged_dropped_spans_;
+  logged_dropped_spans_ += more;
   if (more > 0)
     log_(LogLevel::warning, "OpenTelemetry: spans dropped: " + std::to_string(more) +
                                 "; if the collector works but is too slow, sample with OTEL_TRACES_SAMPLER");

@@ -45,29 +45,29 @@ class Exporter {
   /// Sends one batch and returns when the next is due.
   Clock::time_point send_spans();
   void send_metrics();
-  [[nodiscard]] std::size_t unsent() const;
+  [[nodiscard]] std::size_t unsent_span_count() const;
   [[nodiscard]] bool is_overdue() const;
-  void tell_of_dropped();
+  void log_dropped_spans();
 
   const Settings settings_;
   const LogSink log_;
-  const std::size_t batch_;
+  const std::size_t spans_per_request_;
   const Timestamp started_{SystemClock{}.now()};
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Span> queue_;
   std::optional<Clock::time_point> deadline_;  ///< The deadline is set by stop().
-  std::atomic<std::uint64_t> dropped_{0};
+  std::atomic<std::uint64_t> dropped_spans_{0};
 
   // Only the sending thread uses the following.
-  std::optional<Collector> traces_;
-  std::optional<Collector> metrics_;
-  cli::Observer::WriteMetrics write_;
+  std::optional<Collector> trace_collector_;
+  std::optional<Collector> metric_collector_;
+  cli::Observer::WriteMetrics write_metrics_;
   std::string request_;
-  std::size_t in_request_{0};  ///< So many spans belong to a request that is to be sent again.
+  std::size_t spans_in_request_{0};  ///< So many spans belong to a request that is to be sent again.
   Duration backoff_{0};
-  std::uint64_t told_{0};  ///< So many dropped spans have been logged.
+  std::uint64_t logged_dropped_spans_{0};  ///< So many dropped spans have been logged.
   std::thread thread_;
 };
 

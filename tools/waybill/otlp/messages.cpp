@@ -18,7 +18,7 @@ using Json = nlohmann::json;
 using server::MetricsPage;
 
 /// A collector refuses a whole request for one byte that is not UTF-8.
-std::string dumped(const Json& value) { return value.dump(-1, ' ', false, Json::error_handler_t::replace); }
+std::string to_valid_utf8_json(const Json& value) { return value.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
 std::string nanoseconds_of(Timestamp time) { return std::to_string(time.time_since_epoch().count() * 1000); }
 
@@ -31,7 +31,7 @@ Json attributes_of(const Pairs& pairs) {
 
 /// `signal` is Spans or Metrics, `member` the list of them with its key.
 std::string request_of(const std::string& signal, const NamedTexts& resource, const std::string& member) {
-  return R"({"resource)" + signal + R"(":[{"resource":{"attributes":)" + dumped(attributes_of(resource)) +
+  return R"({"resource)" + signal + R"(":[{"resource":{"attributes":)" + to_valid_utf8_json(attributes_of(resource)) +
          R"(},"scope)" + signal + R"(":[{"scope":{"name":"waybill"},)" + member + "}]}]}";
 }
 
@@ -41,7 +41,7 @@ void put_string(std::string& out, std::string_view text) {
   if (std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }))
     out.append(1, '"').append(text).append(1, '"');
   else
-    out += dumped(std::string{text});
+    out += to_valid_utf8_json(std::string{text});
 }
 
 void put_hex(std::string& out, std::uint64_t value) {
@@ -168,7 +168,7 @@ std::string metrics_message(const NamedTexts& resource, const MetricsPage& page,
   Json metrics = Json::array();
   for (const MetricsPage::Family& family : page.families())
     if (!family.samples.empty()) metrics.push_back(metric_of(family, period));
-  return request_of("Metrics", resource, R"("metrics":)" + dumped(metrics));
+  return request_of("Metrics", resource, R"("metrics":)" + to_valid_utf8_json(metrics));
 }
 
 std::string partial_failure(std::string_view answer) {

@@ -61,7 +61,7 @@ std::optional<TraceContext> context_in_headers(std::string_view headers) {
 }
 
 /// A step of SplitMix64. std::hash may differ between the machines that share a store.
-std::uint64_t scrambled(std::uint64_t value) {
+std::uint64_t splitmix64(std::uint64_t value) {
   value += 0x9E3779B97F4A7C15U;
   value = (value ^ (value >> 30U)) * 0xBF58476D1CE4E5B9U;
   value = (value ^ (value >> 27U)) * 0x94D049BB133111EBU;
@@ -76,9 +76,9 @@ TraceContext context_of(const EventContent& event, std::int64_t id) {
   if (!context && event.trace_id) context = read_traceparent(*event.trace_id);
   if (!context && event.trace_id) context = read_trace_id(*event.trace_id);
   if (context) return std::move(*context);
-  const std::uint64_t high = scrambled(static_cast<std::uint64_t>(id));
+  const std::uint64_t high = splitmix64(static_cast<std::uint64_t>(id));
   std::uint64_t low = high;
-  for (const char c : event.event_no) low = scrambled(low ^ static_cast<unsigned char>(c));
+  for (const char c : event.event_no) low = splitmix64(low ^ static_cast<unsigned char>(c));
   return {high | 1U, low, 0, std::nullopt, {}};
 }
 

@@ -20,7 +20,7 @@ namespace waybill::otlp {
 namespace {
 
 /// A row that was written by SQL, and a transport's reason, need not keep to any limit.
-std::string bounded(std::string_view text) { return std::string{whole_characters(text.substr(0, 1000))}; }
+std::string truncated_attribute(std::string_view text) { return std::string{whole_characters(text.substr(0, 1000))}; }
 
 /// One call of a store or a transport, from its beginning. Thread-confined.
 class TracedCall {
@@ -29,24 +29,24 @@ class TracedCall {
 
   /// Notes that the call has returned or thrown, and that it had `batch` events.
   void end(std::size_t batch) {
-    period_.end = period_.start + std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun_);
-    batch_ = static_cast<std::int64_t>(batch);
-    room_ = std::min(batch, exporter_.room());
+    period_.end = period_.start + std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - started_at_);
+    batch_size_ = static_cast<std::int64_t>(batch);
+    max_spans_ = std::min(batch, exporter_.room());
   }
 
   /// Returns a span to fill in, or nullptr if this event gets none.
   Span* span_for(const EventContent& event, std::int64_t id) {
     TraceContext context = context_of(event, id);
-    if (!exporter_.settings().sampler.takes(context) || ++sampled_ > room_) return nullptr;
-    spans_.reserve(room_);
+    if (!exporter_.settings().sampler.takes(context) || ++sampled_ > max_spans_) return nullptr;
+    spans_.reserve(max_spans_);
     Span& span = spans_.emplace_back();
     span.operation = operation_;
     span.context = std::move(context);
     span.period = period_;
-    span.event_no = bounded(event.event_no);
-    span.event_type = bounded(event.event_type);
-    if (event.topic) span.topic = bounded(*event.topic);
-    span.batch = batch_;
+    span.event_no = truncated_attribute(event.event_no);
+    span.event_type = truncated_attribute(event.event_type);
+    if (event.topic) span.topic = truncated_attribute(*event.topic);
+    span.batch = batch_size_;
     return &span;
   }
 
@@ -62,16 +62,16 @@ class TracedCall {
   Exporter& exporter_;
   const Operation operation_;
   Period period_{SystemClock{}.now(), {}};
-  const std::chrono::steady_clock::time_point begun_{std::chrono::steady_clock::now()};
-  std::int64_t batch_{0};
-  std::size_t room_{0};
+  const std::chrono::steady_clock::time_point started_at_{std::chrono::steady_clock::now()};
+  std::int64_t batch_size_{0};
+  std::size_t max_spans_{0};
   std::size_t sampled_{0};
   std::vector<Span> spans_;
 };
 
 void mark_failed(Span& span, std::string_view reason) {
   span.failed = true;
-  span.reason = bounded(reason);
+  span.reason = truncated_attribute(reason);
 }
 
 class TracedStore final : public ForwardingRepository {

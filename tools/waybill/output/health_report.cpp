@@ -69,7 +69,7 @@ std::string details_of(const std::vector<Explanation>& reasons) {
   return text;
 }
 
-std::string cures_of(const std::vector<Explanation>& reasons, const Session& session) {
+std::string advice_text(const std::vector<Explanation>& reasons, const Session& session) {
   std::string text;
   for (const Explanation& one : reasons)
     if (const std::string cure = advice_for(one, session); !cure.empty())

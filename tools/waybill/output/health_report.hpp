@@ -1,5 +1,5 @@
 #pragma once
-// A store's health as the command and the API show it.
+// Formats a store's health and its problems for `waybill stats` and the HTTP API.
 
 #include <nlohmann/json_fwd.hpp>
 #include <string>
@@ -17,7 +17,7 @@ class Session;
 
 /// These join what several explanations say, and what to do about them, into one line each.
 [[nodiscard]] std::string details_of(const std::vector<Explanation>& reasons);
-[[nodiscard]] std::string cures_of(const std::vector<Explanation>& reasons, const Session& session);
+[[nodiscard]] std::string advice_text(const std::vector<Explanation>& reasons, const Session& session);
 
 [[nodiscard]] nlohmann::ordered_json limits_json(const std::vector<EndpointLimit>& limits);
 [[nodiscard]] nlohmann::ordered_json route_health_json(const DestinationHealth& route);

@@ -1,5 +1,5 @@
 #pragma once
-// JSON as the command prints it.
+// Helpers that build JSON objects and serialize them for the output of the `waybill` command.
 
 #include <nlohmann/json_fwd.hpp>
 #include <string>

@@ -57,7 +57,7 @@ ordered_json relays_json(const RelayList& list) {
   return json_object({{"now", list.now}, {"relays", relays}, {"leases", leases}, {"more_leases", list.more_leases}});
 }
 
-ordered_json commanded_json(const CommandResult& result) {
+ordered_json command_result_json(const CommandResult& result) {
   const auto changed = std::count_if(result.destinations.begin(), result.destinations.end(),
                                      [](const CommandedDestination& one) { return one.changed; });
   ordered_json object = json_object({{"changed", changed}, {"routes", ordered_json::array()}});

@@ -20,7 +20,7 @@ void clear_progress() noexcept { std::fputs("\r\x1b[K", stderr); }
 
 }  // namespace
 
-bool DrainProgress::suits(const Session& session, const ServiceOptions& options) {
+bool DrainProgress::can_be_shown(const Session& session, const ServiceOptions& options) {
   const CommonOptions& common = session.common;
   const ServedStore& store = options.stores.front();
   const auto prints = [](const RouteOptions& route) { return route.url.starts_with("stdout:"); };
@@ -29,7 +29,7 @@ bool DrainProgress::suits(const Session& session, const ServiceOptions& options)
          (::isatty(STDOUT_FILENO) != 1 || std::none_of(store.routes.begin(), store.routes.end(), prints));
 }
 
-LogSink DrainProgress::clearing_before(LogSink log) {
+LogSink DrainProgress::log_that_clears_progress(LogSink log) {
   return [sink = std::move(log)](LogLevel level, std::string_view line) {
     clear_progress();
     sink(level, line);
@@ -41,30 +41,33 @@ DrainProgress::DrainProgress(const RelayService& service, const Session& store) 
     show(service.status().total, store);
     return kRedrawEvery;
   };
-  showing_.start(task, kRedrawEvery);
+  redraw_task_.start(task, kRedrawEvery);
 }
 
 DrainProgress::~DrainProgress() {
-  showing_.end();
+  redraw_task_.end();
   clear_progress();
 }
 
 void DrainProgress::show(const StepResult& total, const Session& store) noexcept {
   const std::uint64_t done = total.delivered + total.dead;
   try {
-    counting_.want();
-    counting_.run_if_due([&] {
+    // Counting the backlog is expensive, so it is done rarely. In between, the events left are the total minus `done`.
+    backlog_count_task_.want();
+    backlog_count_task_.run_if_due([&] {
       if (!connection_) connection_ = store.open(OpenMode::read_only);
+      // In write-once mode, the rows of delivered events say "pending" for a while, so the backlog includes them.
+      // The events left are the backlog minus those; max() keeps that unsigned difference from going below zero.
       const std::uint64_t unwritten = count_unwritten(*connection_).events;
-      all_ = done + std::max(connection_->backlog().depth(), unwritten) - unwritten;
+      expected_total_ = done + std::max(connection_->backlog().depth(), unwritten) - unwritten;
     });
   } catch (const StorageError&) {
-    all_.reset();  // The workers tell what is wrong.
+    expected_total_.reset();  // The relay's workers log the error.
   }
-  const auto took = std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - begun_);
+  const auto took = std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - started_at_);
   std::string line =
       "delivered " + std::to_string(total.delivered) + ", failed " + std::to_string(total.retried + total.rejected);
-  if (all_) line += ", left " + std::to_string(*all_ - std::min(*all_, done));
+  if (expected_total_) line += ", left " + std::to_string(*expected_total_ - std::min(*expected_total_, done));
   const double rate = static_cast<double>(total.delivered) / std::chrono::duration<double>(took).count();
   std::fprintf(stderr, "\r%s (%s, %.0f/s)\x1b[K\r", line.c_str(), format_age(took).c_str(), rate);
 }

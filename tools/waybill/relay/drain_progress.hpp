@@ -1,5 +1,5 @@
 #pragma once
-// The progress of a drain, for somebody who watches it in a terminal.
+// Shows a progress line in the terminal while `waybill relay --drain` delivers the backlog.
 
 #include <chrono>
 #include <cstdint>
@@ -15,9 +15,9 @@ namespace waybill::cli {
 class DrainProgress {
  public:
   /// Whether such a line can be shown: to a terminal, for one store, and not between other lines that scroll by.
-  [[nodiscard]] static bool suits(const Session& session, const ServiceOptions& options);
+  [[nodiscard]] static bool can_be_shown(const Session& session, const ServiceOptions& options);
   /// Returns a log that takes the line away before it writes.
-  [[nodiscard]] static LogSink clearing_before(LogSink log);
+  [[nodiscard]] static LogSink log_that_clears_progress(LogSink log);
 
   DrainProgress(const RelayService& service, const Session& store);
   ~DrainProgress();
@@ -27,11 +27,11 @@ class DrainProgress {
  private:
   void show(const StepResult& total, const Session& store) noexcept;
 
-  std::chrono::steady_clock::time_point begun_{std::chrono::steady_clock::now()};
+  std::chrono::steady_clock::time_point started_at_{std::chrono::steady_clock::now()};
   std::unique_ptr<IEventRepository> connection_;
-  std::optional<std::uint64_t> all_;  ///< The events that were done or left at the last count.
-  ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
-  PeriodicTask showing_;
+  std::optional<std::uint64_t> expected_total_;  ///< The events that were done or left at the last count.
+  ThrottledTask backlog_count_task_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
+  PeriodicTask redraw_task_;
 };
 
 }  // namespace waybill::cli

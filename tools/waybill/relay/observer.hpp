@@ -1,5 +1,6 @@
 #pragma once
-// Where a verb hands its stores, transports and metrics to OpenTelemetry.
+// The interface through which a command such as `waybill relay` has its stores and transports traced, and its metrics
+// exported, with OpenTelemetry.
 
 #include <functional>
 #include <memory>

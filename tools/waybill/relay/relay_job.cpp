@@ -34,7 +34,7 @@ unsigned workers_of(const ServedStore& store, const ServiceOptions& options) {
   return all;
 }
 
-void require_few_workers(std::span<const Session> stores, const ServiceOptions& options) {
+void require_workers_within_limit(std::span<const Session> stores, const ServiceOptions& options) {
   unsigned all = 0;
   for (std::size_t at = 0; at < stores.size(); ++at) {
     const unsigned workers = workers_of(options.stores[at], options);
@@ -113,20 +113,20 @@ class StoreConnector {
 
   std::unique_ptr<IEventRepository> connect() {
     std::unique_lock lock(mutex_);
-    if (early_) return std::move(early_);
+    if (early_connection_) return std::move(early_connection_);
     if (create_tables_) create_missing_tables(store_);
     create_tables_ = false;
     lock.unlock();
     return store_.open(OpenMode::read_write);
   }
   /// Makes the next connection now.
-  void connect_early() { early_ = connect(); }
+  void connect_early() { early_connection_ = connect(); }
 
  private:
   const Session& store_;
   bool create_tables_;
   std::mutex mutex_;
-  std::unique_ptr<IEventRepository> early_;
+  std::unique_ptr<IEventRepository> early_connection_;
 };
 
 /// Returns the exit status, or ends the process where a destructor would wait for work that hangs.
@@ -139,9 +139,9 @@ int attend(RelayService& service, const RelayArguments& arguments, const Watched
   ServiceReport report;
   try {
     std::optional<DrainProgress> progress;
-    if (arguments.drain && DrainProgress::suits(session, watched.options)) progress.emplace(service, session);
+    if (arguments.drain && DrainProgress::can_be_shown(session, watched.options)) progress.emplace(service, session);
     const auto stop = [&] {
-      ask_for_time_to_stop(arguments.service.shutdown_deadline);
+      extend_systemd_stop_timeout(arguments.service.shutdown_deadline);
       service.stop();
     };
     daemon.attend([&] { report = service.run(); }, stop, [&] { service.stop_now(); });
@@ -173,11 +173,11 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
     if (arguments.has_routes()) {
       served.routes = chosen_routes(arguments.to, store);
       served.subscriptions = store.common.subscriptions;
-      served.advice = "--retry spreads attempts over a longer time; " + revival_advice(store);
+      served.advice = "--retry spreads attempts over a longer time; " + advice_to_retry_dead_events(store);
     }
     options.stores.push_back(std::move(served));
   }
-  require_few_workers(stores, options);
+  require_workers_within_limit(stores, options);
   return options;
 }
 
@@ -219,8 +219,8 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     std::signal(SIGPIPE, SIG_IGN);
     std::signal(SIGXFSZ, SIG_IGN);
   }
-  if (arguments.drain && DrainProgress::suits(session, options))
-    options.log = DrainProgress::clearing_before(options.log);
+  if (arguments.drain && DrainProgress::can_be_shown(session, options))
+    options.log = DrainProgress::log_that_clears_progress(options.log);
   prepare_watch(options, arguments, *observer);
   auto service = std::make_unique<RelayService>(options, service_connectors(arguments, session.transports));
   // Both come before the Daemon, while Ctrl-C still ends the wait for a database.

@@ -47,7 +47,7 @@ void print_summary_json(const ServiceReport& report, std::span<const Session> st
   std::fprintf(stderr, "%s\n", json_text(object).c_str());
 }
 
-void tell_of_sources(const Session& session, const std::vector<SourceStatus>& sources) {
+void print_source_summaries(const Session& session, const std::vector<SourceStatus>& sources) {
   for (const SourceStatus& one : sources)
     session.tell((sources.size() > 1 ? one.name + ": " : "") + "consumed " + counted(one.taken, "event") +
                  ", dropped as seen before " + std::to_string(one.repeated) + ", kept as dead " +
@@ -55,19 +55,19 @@ void tell_of_sources(const Session& session, const std::vector<SourceStatus>& so
                  (one.lost + one.uncounted_losses == 0 ? "" : "; " + loss_in_words(one.lost, one.uncounted_losses)));
 }
 
-void tell_of_store(const Session& session, const StoreReport& report) {
+void log_store_report(const Session& session, const StoreReport& report) {
   if (report.dead_deliveries > 0)
     session.log()(LogLevel::warning, counted(report.dead_deliveries, "event") + " died for a subscription; `" +
                                          command_for(session, "retry") +
                                          " --subscription NAME --status dead` gives them a fresh start");
   if (const std::size_t dead = report.summary.total.dead - report.dead_deliveries; dead > 0)
-    session.log()(LogLevel::warning, counted(dead, "event") + " died; " + revival_advice(session));
+    session.log()(LogLevel::warning, counted(dead, "event") + " died; " + advice_to_retry_dead_events(session));
   session.tell(session.common.log_prefix + summary_line(report, "the store"));
 }
 
 }  // namespace
 
-std::string revival_advice(const Session& store) {
+std::string advice_to_retry_dead_events(const Session& store) {
   if (is_memory_store(store.common.store)) return "a store in memory has its dead events only until this run ends";
   return "`" + command_for(store, "retry") + " --status dead` gives dead events a fresh start, unless cancelled";
 }
@@ -75,13 +75,13 @@ std::string revival_advice(const Session& store) {
 int report_relay(const Session& session, const RelayArguments& arguments, std::span<const Session> stores,
                  const ServiceReport& report) {
   if (!arguments.has_routes()) {
-    tell_of_sources(session, report.sources);
+    print_source_summaries(session, report.sources);
   } else if (session.common.json) {
     // There is no warning of dead events, because programs read the summary from where the log goes.
     print_summary_json(report, stores);
   } else {
-    tell_of_sources(session, report.sources);
-    for (std::size_t at = 0; at < stores.size(); ++at) tell_of_store(stores[at], report.stores[at]);
+    print_source_summaries(session, report.sources);
+    for (std::size_t at = 0; at < stores.size(); ++at) log_store_report(stores[at], report.stores[at]);
     if (!session.common.listed.empty()) session.tell(summary_line(report, "a store"));
   }
   const RunSummary& summary = report.summary;

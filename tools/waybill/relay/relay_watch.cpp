@@ -38,13 +38,13 @@ RelayWatch::RelayWatch(const WatchedService& watched, [[maybe_unused]] const Rel
 }
 
 void RelayWatch::begin() {
-  exporting_ = observer_.start([this](server::MetricsPage& page) { write(page); });
+  export_guard_ = observer_.start([this](server::MetricsPage& page) { write(page); });
   if (const std::optional<Duration> limit = server::watchdog_limit()) feed_watchdog(*limit);
 }
 
 void RelayWatch::end() {
   watchdog_.end();
-  exporting_.reset();
+  export_guard_.reset();
 }
 
 // The watchdog is fed while the workers of any store move, because a restart is no cure for one store that hangs, and
@@ -89,7 +89,7 @@ void add_store_page(server::MetricsPage& page, const server::MetricsPage& own, c
   }
 }
 
-void ask_for_time_to_stop(Duration shutdown_deadline) {
+void extend_systemd_stop_timeout(Duration shutdown_deadline) {
   constexpr std::chrono::seconds kToSettle{20};
   const std::chrono::microseconds time = shutdown_deadline + kToSettle;
   server::tell_service_manager("EXTEND_TIMEOUT_USEC=" + std::to_string(time.count()));

@@ -45,13 +45,13 @@ class RelayWatch {
   Observer& observer_;
   /// The monitor is shared, so that a build without one needs no destructor of it.
   std::shared_ptr<RelayMonitor> monitor_;
-  std::shared_ptr<void> exporting_;
+  std::shared_ptr<void> export_guard_;
   PeriodicTask watchdog_;
 };
 
 /// Adds one store's metrics to those of the service, with its name as a label if it has one.
 void add_store_page(server::MetricsPage& page, const server::MetricsPage& own, const std::string& name);
 /// Without this, the service manager's own time for a stop would cut a longer --shutdown-deadline short.
-void ask_for_time_to_stop(Duration shutdown_deadline);
+void extend_systemd_stop_timeout(Duration shutdown_deadline);
 
 }  // namespace waybill::cli

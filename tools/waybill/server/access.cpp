@@ -53,7 +53,7 @@ std::string host_of(std::string_view authority) {
 
 /// Returns why a request without a token is refused, or nullptr. Another site's page can make a browser send requests
 /// here, and can read the answers if the site's name resolves to this machine (DNS rebinding).
-const char* foreign_cause(const HttpRequest& request) {
+const char* cross_site_refusal(const HttpRequest& request) {
   if (!is_this_machine(host_of(request.header("Host")))) return "the Host header is not localhost or 127.0.0.1";
   const std::string_view site = request.header("Sec-Fetch-Site");
   if (!site.empty() && site != "same-origin" && site != "none") return "the request comes from another site's page";
@@ -138,7 +138,7 @@ Access Access::from_text(const std::string& text, const std::string& path) {
 
 Access Access::only_reading() const {
   Access limited = *this;
-  limited.local_.roles = {Role::read};
+  limited.caller_without_token_.roles = {Role::read};
   for (Token& token : limited.tokens_)
     token.caller.roles = token.caller.may(Role::read) ? std::set{Role::read} : std::set<Role>{};
   return limited;
@@ -146,12 +146,12 @@ Access Access::only_reading() const {
 
 std::variant<Caller, HttpResponse> Access::check(const HttpRequest& request, Role needed) const {
   if (tokens_.empty()) {
-    if (const char* cause = foreign_cause(request))
+    if (const char* cause = cross_site_refusal(request))
       return error_response(403, "foreign_origin",
                             std::string{cause} +
                                 ", which a server without tokens refuses; start it with --tokens FILE, or set up the "
                                 "proxy as in docs/reference/serve.md, 'Behind a reverse proxy'");
-    if (local_.may(needed)) return local_;
+    if (caller_without_token_.may(needed)) return caller_without_token_;
     return error_response(403, "wrong_role", "this server only shows; it changes nothing");
   }
   // A proxy that asks for a password needs the Authorization header for itself.

@@ -61,7 +61,7 @@ class Access {
     Caller caller;
   };
   std::vector<Token> tokens_;
-  Caller local_{"local", {kRoles.begin(), kRoles.end()}};  ///< Who asks where there are no tokens.
+  Caller caller_without_token_{"local", {kRoles.begin(), kRoles.end()}};  ///< Who asks where there are no tokens.
 };
 
 /// {"error": {"code": …, "message": …}}

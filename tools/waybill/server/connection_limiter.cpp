@@ -59,7 +59,7 @@ void ConnectionLimiter::leave(const Slot& slot) {
 void ConnectionLimiter::enter(Slot& slot, Phase phase) {
   const std::lock_guard lock{mutex_};
   const Moment now = Moment::clock::now();
-  if (phase == Phase::reader && slot.phase != Phase::closing) last_answer_ = now;
+  if (phase == Phase::reader && slot.phase != Phase::closing) last_answer_at_ = now;
   slot.enter(phase, now);
 }
 
@@ -76,7 +76,7 @@ void ConnectionLimiter::watch() {
     const std::size_t waiting = is_full || queue_since_ ? queue_length(listener_) : 0;
     queue_since_ = waiting > 0 ? std::optional{queue_since_.value_or(now)} : std::nullopt;
     has_long_queue_ = now - queue_since_.value_or(now) > kLongQueue;
-    end_overdue(now);
+    close_overdue_connections(now);
     make_room(waiting, now);
     changed_.wait_for(lock, waiting > 0 ? kCheckIntervalWithQueue
                             : is_full   ? kCheckIntervalWhenFull
@@ -85,7 +85,7 @@ void ConnectionLimiter::watch() {
 }
 
 // These limits apply however busily a client sends. The library closes connections that are silent for `idle`.
-void ConnectionLimiter::end_overdue(Moment now) {
+void ConnectionLimiter::close_overdue_connections(Moment now) {
   for (Slot& slot : slots_) {
     Duration limit = options_.idle + options_.longest;
     if (slot.phase == Phase::head) limit = std::min(limit, options_.head);
@@ -103,7 +103,7 @@ void ConnectionLimiter::make_room(std::size_t waiting, Moment now) {
     Slot* slot = next_to_evict(slots_, now);
     if (slot == nullptr) return;
     // While responses go out they will free slots, so a client that only pauses need not lose a request.
-    if (slot->phase == Phase::idle && now - last_answer_ < kLongQueue && now - slot->entered < kLongPause) return;
+    if (slot->phase == Phase::idle && now - last_answer_at_ < kLongQueue && now - slot->entered < kLongPause) return;
     if (slot->phase != Phase::reader && has_unread_bytes(slot->socket)) {
       slot->credit_until = std::max(slot->credit_until, now);  // The server is behind, not the client.
       continue;

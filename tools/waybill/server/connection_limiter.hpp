@@ -36,7 +36,7 @@ class ConnectionLimiter {
 
  private:
   void watch();
-  void end_overdue(Moment now);
+  void close_overdue_connections(Moment now);
   void make_room(std::size_t waiting, Moment now);
 
   const int listener_;
@@ -47,7 +47,7 @@ class ConnectionLimiter {
   std::condition_variable changed_;
   std::list<Slot> slots_;
   std::optional<Moment> queue_since_;  ///< No queued client came earlier. It is empty without a queue.
-  Moment last_answer_{};
+  Moment last_answer_at_{};
   std::atomic<bool> has_long_queue_{false};
   bool ended_{false};
   std::thread thread_;

@@ -64,16 +64,17 @@ void Slot::advance(std::size_t bytes, Moment now) {
 }
 
 Slot* next_to_evict(std::list<Slot>& slots, Moment now) {
-  struct Group {
+  /// Summarizes the connections that come from one client address.
+  struct SlotsOfAddress {
     std::size_t size{0};
     Slot* last{nullptr};
   };
   const std::optional<Phase> phase = busiest_phase(slots);
-  std::unordered_map<std::string_view, Group> by_address;
-  Group largest;
+  std::unordered_map<std::string_view, SlotsOfAddress> by_address;
+  SlotsOfAddress largest;
   for (Slot& slot : slots) {
     if (slot.phase != phase) continue;
-    Group& group = by_address[slot.address];
+    SlotsOfAddress& group = by_address[slot.address];
     ++group.size;
     if (group.last == nullptr || slot.credit_until < group.last->credit_until) group.last = &slot;
     if (largest.last == nullptr || group.size > largest.size ||

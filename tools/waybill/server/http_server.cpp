@@ -37,8 +37,8 @@ constexpr std::size_t kBodiesAtAll = 1 << 30;      // One body of `max_body` is 
 constexpr std::chrono::seconds kShutdownGrace{2};  // Responses get so long to be sent at shutdown.
 
 /// The state of a request from its headers to its response.
-struct Incoming {
-  Incoming(ConnectionLimiter& its_limiter, Slot& its_slot, SpoolSpace& space)
+struct IncomingRequest {
+  IncomingRequest(ConnectionLimiter& its_limiter, Slot& its_slot, SpoolSpace& space)
       : limiter(its_limiter), slot(its_slot), spool(space) {}
 
   ConnectionLimiter& limiter;
@@ -79,7 +79,7 @@ class RequestCount {
 /// The connections that are suspended until their responses are ready. Thread-safe. Many get ready at once when a
 /// transaction ends, and each MHD_resume_connection() costs a system call and a lock that the server's thread wants
 /// just then. So the caller resumes only the first; the server's thread, now awake, resumes the others.
-class Suspended {
+class SuspendedConnections {
  public:
   void add(MHD_Connection* connection) {
     count_.add(1);
@@ -89,7 +89,7 @@ class Suspended {
     {
       const std::lock_guard lock{mutex_};
       if (std::exchange(is_waking_, true)) {
-        answered_.push_back(connection);
+        connections_to_resume_.push_back(connection);
         return;
       }
     }
@@ -102,7 +102,7 @@ class Suspended {
     {
       const std::lock_guard lock{mutex_};
       is_waking_ = false;
-      others.swap(answered_);
+      others.swap(connections_to_resume_);
     }
     for (MHD_Connection* connection : others) MHD_resume_connection(connection);
     count_.add(-static_cast<int>(others.size()));
@@ -114,11 +114,11 @@ class Suspended {
   RequestCount count_;
   std::mutex mutex_;
   bool is_waking_{false};
-  std::vector<MHD_Connection*> answered_;
+  std::vector<MHD_Connection*> connections_to_resume_;
 };
 
 ssize_t read_answer(void* state, std::uint64_t offset, char* into, std::size_t most) {
-  auto& incoming = *static_cast<Incoming*>(state);
+  auto& incoming = *static_cast<IncomingRequest*>(state);
   const auto from = static_cast<std::size_t>(offset);
   const std::size_t count = std::min(most, incoming.spool.size() - from);
   incoming.limiter.advance(incoming.slot, count);
@@ -135,13 +135,13 @@ Slot& slot_of(MHD_Connection* connection) {
 }
 
 /// Returns the GnuTLS priority string that disables all versions below `lowest`.
-std::string priorities_from(TlsVersion lowest) {
+std::string gnutls_priority_string(TlsVersion lowest) {
   std::string priorities = "NORMAL";
   for (int minor = 0; minor < static_cast<int>(lowest); ++minor) priorities += ":-VERS-TLS1." + std::to_string(minor);
   return priorities;
 }
 
-HttpResponse too_long() { return {413, "the body is too long\n"}; }
+HttpResponse body_too_long_response() { return {413, "the body is too long\n"}; }
 
 HttpResponse retry_later(const char* why) { return {.status = 503, .body = why, .headers = {{"Retry-After", "1"}}}; }
 
@@ -179,14 +179,15 @@ struct HttpServer::Impl {
 
   void start(int socket);
   void warn_of_old_tls(MHD_Connection* connection);
-  void receive(Incoming& incoming, std::string_view part);
-  MHD_Result take(MHD_Connection* connection, Incoming& incoming, const char* data, std::size_t& size);
-  void begin(MHD_Connection* connection, Incoming& incoming);
-  [[nodiscard]] HttpResponse handle(Incoming& incoming);
-  [[nodiscard]] HttpResponse spooled(Incoming& incoming, HttpResponse response);
-  [[nodiscard]] HttpResponse no_room();
-  [[nodiscard]] HttpResponse guarded(const HttpRequest& request, const LateAnswer& answer) const noexcept;
-  MHD_Result send(MHD_Connection* connection, Incoming& incoming, const HttpResponse& response);
+  void receive(IncomingRequest& incoming, std::string_view part);
+  MHD_Result take(MHD_Connection* connection, IncomingRequest& incoming, const char* data, std::size_t& size);
+  void begin(MHD_Connection* connection, IncomingRequest& incoming);
+  [[nodiscard]] HttpResponse handle(IncomingRequest& incoming);
+  [[nodiscard]] HttpResponse spooled(IncomingRequest& incoming, HttpResponse response);
+  [[nodiscard]] HttpResponse no_room_response();
+  [[nodiscard]] HttpResponse answer_catching_errors(const HttpRequest& request,
+                                                    const LateAnswer& answer) const noexcept;
+  MHD_Result send(MHD_Connection* connection, IncomingRequest& incoming, const HttpResponse& response);
   static void* on_request_line(void* self, const char*, MHD_Connection* connection);
   static MHD_Result on_request(void* self, MHD_Connection* connection, const char* url, const char* method, const char*,
                                const char* data, std::size_t* size, void** state);
@@ -206,7 +207,7 @@ struct HttpServer::Impl {
   std::atomic<bool> has_no_time_left{false};  ///< Requests that still wait in a lane are then refused.
   ConnectionLimiter limiter{listener.descriptor(), options, troubles};
   SpoolSpace space{kBodiesInMemory, kBodiesAtAll + options.max_body};
-  Suspended suspended;
+  SuspendedConnections suspended;
   RequestCount unsent;                        ///< Requests whose response is not completely sent yet.
   std::map<std::string_view, Workers> lanes;  ///< Only the server's thread uses them.
 };
@@ -218,7 +219,7 @@ void HttpServer::Impl::start(int socket) {
                                     {MHD_OPTION_CONNECTION_LIMIT, as_value(limiter.capacity()), nullptr},
                                     {MHD_OPTION_CONNECTION_TIMEOUT, as_value(seconds), nullptr},
                                     {MHD_OPTION_CONNECTION_MEMORY_LIMIT, as_value(kMemoryPerConnection), nullptr}};
-  const std::string priorities = priorities_from(options.lowest_tls);
+  const std::string priorities = gnutls_priority_string(options.lowest_tls);
   unsigned flags = MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
   if (options.certificate.empty()) {
     flags |= MHD_USE_EPOLL_INTERNAL_THREAD;
@@ -265,7 +266,7 @@ void HttpServer::Impl::warn_of_old_tls(MHD_Connection* connection) {
 
 void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode) {
   auto& impl = *static_cast<Impl*>(self);
-  const std::unique_ptr<Incoming> incoming{static_cast<Incoming*>(std::exchange(*state, nullptr))};
+  const std::unique_ptr<IncomingRequest> incoming{static_cast<IncomingRequest*>(std::exchange(*state, nullptr))};
   if (incoming != nullptr && incoming->answer) {
     impl.suspended.resume_others();  // The client may have gone before take() was called.
     impl.unsent.add(-1);
@@ -277,9 +278,9 @@ void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void
 MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, const char* url, const char* method,
                                         const char*, const char* data, std::size_t* size, void** state) {
   auto& impl = *static_cast<Impl*>(self);
-  if (*state != nullptr) return impl.take(connection, *static_cast<Incoming*>(*state), data, *size);
-  *state = std::make_unique<Incoming>(impl.limiter, slot_of(connection), impl.space).release();
-  auto& incoming = *static_cast<Incoming*>(*state);
+  if (*state != nullptr) return impl.take(connection, *static_cast<IncomingRequest*>(*state), data, *size);
+  *state = std::make_unique<IncomingRequest>(impl.limiter, slot_of(connection), impl.space).release();
+  auto& incoming = *static_cast<IncomingRequest*>(*state);
   HttpRequest& request = incoming.request;
   request.method = method;
   request.path = url;
@@ -287,15 +288,16 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
   MHD_get_connection_values(connection, MHD_HEADER_KIND, &add_field, &request.headers);
   const std::string_view length = request.header("Content-Length");
   std::from_chars(length.data(), length.data() + length.size(), incoming.announced);
-  if (incoming.announced > impl.options.max_body) return impl.send(connection, incoming, too_long());
+  if (incoming.announced > impl.options.max_body) return impl.send(connection, incoming, body_too_long_response());
   impl.limiter.enter(incoming.slot, Phase::body);
   return MHD_YES;
 }
 
-MHD_Result HttpServer::Impl::take(MHD_Connection* connection, Incoming& incoming, const char* data, std::size_t& size) {
+MHD_Result HttpServer::Impl::take(MHD_Connection* connection, IncomingRequest& incoming, const char* data,
+                                  std::size_t& size) {
   if (incoming.answer) {
     suspended.resume_others();
-    return send(connection, incoming, spooled(incoming, guarded(incoming.request, incoming.answer)));
+    return send(connection, incoming, spooled(incoming, answer_catching_errors(incoming.request, incoming.answer)));
   }
   if (size > 0) {
     receive(incoming, {data, std::exchange(size, 0)});
@@ -307,22 +309,22 @@ MHD_Result HttpServer::Impl::take(MHD_Connection* connection, Incoming& incoming
   return MHD_YES;
 }
 
-void HttpServer::Impl::receive(Incoming& incoming, std::string_view part) {
+void HttpServer::Impl::receive(IncomingRequest& incoming, std::string_view part) {
   // Most bodies arrive in one part, and for them the call of wants_body is skipped.
   if (incoming.received == 0 && part.size() != incoming.announced && options.wants_body)
     incoming.is_wanted = options.wants_body(incoming.request);
   incoming.received += part.size();
-  if (incoming.received > options.max_body) incoming.refusal = too_long();
+  if (incoming.received > options.max_body) incoming.refusal = body_too_long_response();
   if (incoming.is_wanted && !incoming.refusal) {
     if (incoming.spool.append(part)) return limiter.advance(incoming.slot, part.size());
-    incoming.refusal = no_room();
+    incoming.refusal = no_room_response();
   }
   incoming.spool.clear();
   limiter.enter(incoming.slot, Phase::unwanted);
 }
 
 // The library ignores a suspended connection. Whoever resumes it, this thread sees it only after the return.
-void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
+void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incoming) {
   limiter.enter(incoming.slot, Phase::handler);
   unsent.add(1);
   suspended.add(connection);
@@ -339,12 +341,12 @@ void HttpServer::Impl::begin(MHD_Connection* connection, Incoming& incoming) {
   Workers& lane = lanes[load.lane];
   if (load.bytes > 0 && lane.waiting() > limiter.capacity() / 2) return resume();  // Leave slots for other lanes.
   lane.run(load.bytes, [this, &incoming, response, resume] {
-    *response = guarded(incoming.request, [&] { return handle(incoming); });
+    *response = answer_catching_errors(incoming.request, [&] { return handle(incoming); });
     resume();
   });
 }
 
-HttpResponse HttpServer::Impl::handle(Incoming& incoming) {
+HttpResponse HttpServer::Impl::handle(IncomingRequest& incoming) {
   if (has_no_time_left) return {503, "the server is shutting down\n"};
   if (incoming.spool.size() > 0) incoming.request.body = incoming.spool.take();
   HttpResponse response = handler(incoming.request);
@@ -353,19 +355,20 @@ HttpResponse HttpServer::Impl::handle(Incoming& incoming) {
 }
 
 /// Moves a long body into the spool.
-HttpResponse HttpServer::Impl::spooled(Incoming& incoming, HttpResponse response) {
-  if (response.body.size() <= Spool::kSmall) return response;
-  if (!incoming.spool.append(std::exchange(response.body, {}))) return no_room();
+HttpResponse HttpServer::Impl::spooled(IncomingRequest& incoming, HttpResponse response) {
+  if (response.body.size() <= Spool::kAlwaysInMemoryBytes) return response;
+  if (!incoming.spool.append(std::exchange(response.body, {}))) return no_room_response();
   incoming.is_answer_spooled = true;
   return response;
 }
 
-HttpResponse HttpServer::Impl::no_room() {
+HttpResponse HttpServer::Impl::no_room_response() {
   troubles.tell(LogLevel::warning, "HTTP: no room for a long body: too many are under way, or $TMPDIR (/tmp) is full");
   return retry_later("there is no room for a body of this size now\n");
 }
 
-HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAnswer& answer) const noexcept {
+HttpResponse HttpServer::Impl::answer_catching_errors(const HttpRequest& request,
+                                                      const LateAnswer& answer) const noexcept {
   try {
     return answer();
   } catch (const std::exception& error) {
@@ -374,13 +377,14 @@ HttpResponse HttpServer::Impl::guarded(const HttpRequest& request, const LateAns
   }
 }
 
-MHD_Result HttpServer::Impl::send(MHD_Connection* connection, Incoming& incoming, const HttpResponse& response) {
+MHD_Result HttpServer::Impl::send(MHD_Connection* connection, IncomingRequest& incoming, const HttpResponse& response) {
   limiter.enter(incoming.slot, Phase::reader);
   if (options.answered) options.answered(response.status);
   // The const_cast is safe, as the library only copies the body.
   const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> answer(
       incoming.is_answer_spooled
-          ? MHD_create_response_from_callback(incoming.spool.size(), Spool::kSmall, &read_answer, &incoming, nullptr)
+          ? MHD_create_response_from_callback(incoming.spool.size(), Spool::kAlwaysInMemoryBytes, &read_answer,
+                                              &incoming, nullptr)
           : MHD_create_response_from_buffer(response.body.size(), const_cast<char*>(response.body.data()),
                                             MHD_RESPMEM_MUST_COPY),
       MHD_destroy_response);

@@ -18,24 +18,24 @@ class SparseLog {
   explicit SparseLog(LogSink sink) : sink_(std::move(sink)) {}
 
   void tell(LogLevel level, const std::string& line) {
-    if (sink_ && is_news(line)) sink_(level, line);
+    if (sink_ && admit_line(line)) sink_(level, line);
   }
 
  private:
   static constexpr std::size_t kMostLines = 64;
 
-  bool is_news(const std::string& line) {
+  bool admit_line(const std::string& line) {
     const std::lock_guard lock{mutex_};
     if (const auto now = std::chrono::steady_clock::now(); now >= forget_at_) {
-      told_.clear();
+      recently_logged_.clear();
       forget_at_ = now + std::chrono::minutes{1};
     }
-    return told_.size() < kMostLines && told_.insert(line).second;
+    return recently_logged_.size() < kMostLines && recently_logged_.insert(line).second;
   }
 
   const LogSink sink_;
   std::mutex mutex_;
-  std::set<std::string> told_;
+  std::set<std::string> recently_logged_;
   std::chrono::steady_clock::time_point forget_at_{};
 };
 

@@ -29,7 +29,7 @@ bool Spool::append(std::string_view bytes) {
 }
 
 bool Spool::keep(std::string_view bytes) {
-  if (size_ > kSmall) {
+  if (size_ > kAlwaysInMemoryBytes) {
     if (space_.all > space_.most) return false;
     if (file_ < 0 && space_.in_memory + bytes.size() > space_.most_in_memory) {
       file_ = detail::open_temporary_file();

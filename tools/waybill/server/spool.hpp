@@ -21,7 +21,7 @@ struct SpoolSpace {
 /// waits for memory that slow clients hold. If no file can be made, it stays in memory. Thread-compatible.
 class Spool {
  public:
-  static constexpr std::size_t kSmall = 16 << 10;  ///< A body up to this size always stays in memory.
+  static constexpr std::size_t kAlwaysInMemoryBytes = 16 << 10;  ///< A body up to this size always stays in memory.
 
   explicit Spool(SpoolSpace& space) : space_(space) {}
   ~Spool() { clear(); }

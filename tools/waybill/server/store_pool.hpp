@@ -19,13 +19,13 @@ class StorePool {
   static constexpr std::size_t kMostOpen = 16;
 
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
-  explicit StorePool(OpenRepository open) : open_(std::move(open)) {}
+  explicit StorePool(OpenRepository open) : open_store_(std::move(open)) {}
 
   /// Calls `work(IEventRepository&)` with a connection. If `work` throws, the connection is closed, since it may be
   /// broken. Throws StorageError `busy` if all connections stay in use for long.
   template <class Work>
   auto use(Work work) {
-    const Place place(*this);
+    const UsePermit place(*this);
     std::unique_ptr<IEventRepository> store = take();
     auto result = work(*store);
     give_back(std::move(store));
@@ -37,21 +37,21 @@ class StorePool {
   static constexpr std::chrono::seconds kLongestWait{30};
 
   /// The right to have one store in use. A store is opened only while none is idle, so this bounds them all.
-  class Place {
+  class UsePermit {
    public:
-    explicit Place(StorePool& pool) : pool_(pool) {
+    explicit UsePermit(StorePool& pool) : pool_(pool) {
       std::unique_lock lock(pool_.mutex_);
-      if (!pool_.freed_.wait_for(lock, kLongestWait, [this] { return pool_.in_use_ < kMostOpen; }))
+      if (!pool_.permit_released_.wait_for(lock, kLongestWait, [this] { return pool_.in_use_ < kMostOpen; }))
         throw StorageError(ErrorCode::busy, "other requests keep all connections to the store busy; try again");
       ++pool_.in_use_;
     }
-    ~Place() {
+    ~UsePermit() {
       const std::lock_guard lock(pool_.mutex_);
       --pool_.in_use_;
-      pool_.freed_.notify_one();
+      pool_.permit_released_.notify_one();
     }
-    Place(const Place&) = delete;
-    Place& operator=(const Place&) = delete;
+    UsePermit(const UsePermit&) = delete;
+    UsePermit& operator=(const UsePermit&) = delete;
 
    private:
     StorePool& pool_;
@@ -66,16 +66,16 @@ class StorePool {
         return store;
       }
     }
-    return open_();
+    return open_store_();
   }
   void give_back(std::unique_ptr<IEventRepository> store) {
     const std::lock_guard lock(mutex_);
     if (idle_.size() < kMostIdle) idle_.push_back(std::move(store));
   }
 
-  OpenRepository open_;
+  OpenRepository open_store_;
   std::mutex mutex_;
-  std::condition_variable freed_;
+  std::condition_variable permit_released_;
   std::size_t in_use_{0};
   std::vector<std::unique_ptr<IEventRepository>> idle_;
 };

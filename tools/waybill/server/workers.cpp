@@ -16,7 +16,7 @@ constexpr std::size_t kMostThreads = 64;
 Workers::~Workers() {
   {
     const std::lock_guard lock{mutex_};
-    ending_ = true;
+    is_stopping_ = true;
   }
   changed_.notify_all();
   for (std::thread& thread : threads_) thread.join();
@@ -24,23 +24,23 @@ Workers::~Workers() {
 
 void Workers::run(std::size_t bytes, std::function<void()> job) {
   const std::lock_guard lock{mutex_};
-  waiting_.push_back({bytes, std::move(job)});
+  waiting_jobs_.push_back({bytes, std::move(job)});
   admit();
 }
 
 std::size_t Workers::waiting() {
   const std::lock_guard lock{mutex_};
-  return waiting_.size();
+  return waiting_jobs_.size();
 }
 
 void Workers::admit() {
-  while (!waiting_.empty() && under_way_ < kMostThreads &&
-         (under_way_ < 2 || bytes_ + waiting_.front().bytes <= kMostBytes)) {
-    ++under_way_;
-    bytes_ += waiting_.front().bytes;
-    admitted_.push_back(std::move(waiting_.front()));
-    waiting_.pop_front();
-    if (threads_.size() < under_way_ && !ending_) threads_.push_back(detail::start_thread([this] { work(); }));
+  while (!waiting_jobs_.empty() && active_jobs_ < kMostThreads &&
+         (active_jobs_ < 2 || active_bytes_ + waiting_jobs_.front().bytes <= kMostBytes)) {
+    ++active_jobs_;
+    active_bytes_ += waiting_jobs_.front().bytes;
+    admitted_jobs_.push_back(std::move(waiting_jobs_.front()));
+    waiting_jobs_.pop_front();
+    if (threads_.size() < active_jobs_ && !is_stopping_) threads_.push_back(detail::start_thread([this] { work(); }));
     changed_.notify_one();
   }
 }
@@ -48,15 +48,15 @@ void Workers::admit() {
 void Workers::work() {
   std::unique_lock lock{mutex_};
   for (;;) {
-    changed_.wait(lock, [this] { return ending_ || !admitted_.empty(); });
-    if (admitted_.empty()) return;
-    const Job job = std::move(admitted_.front());
-    admitted_.pop_front();
+    changed_.wait(lock, [this] { return is_stopping_ || !admitted_jobs_.empty(); });
+    if (admitted_jobs_.empty()) return;
+    const Job job = std::move(admitted_jobs_.front());
+    admitted_jobs_.pop_front();
     lock.unlock();
     job.call();
     lock.lock();
-    --under_way_;
-    bytes_ -= job.bytes;
+    --active_jobs_;
+    active_bytes_ -= job.bytes;
     admit();
   }
 }

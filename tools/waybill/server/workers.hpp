@@ -39,11 +39,11 @@ class Workers {
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::deque<Job> waiting_;
-  std::deque<Job> admitted_;  ///< They wait for the next free thread.
-  std::size_t under_way_{0};  ///< The jobs that are admitted or running.
-  std::size_t bytes_{0};      ///< The bytes of those jobs.
-  bool ending_{false};
+  std::deque<Job> waiting_jobs_;
+  std::deque<Job> admitted_jobs_;  ///< They wait for the next free thread.
+  std::size_t active_jobs_{0};     ///< The jobs that are admitted or running.
+  std::size_t active_bytes_{0};    ///< The bytes of those jobs.
+  bool is_stopping_{false};
   std::vector<std::thread> threads_;
 };
 

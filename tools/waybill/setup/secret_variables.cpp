@@ -10,17 +10,17 @@
 namespace waybill::cli {
 namespace {
 
-struct SecretPlace {
+struct SecretRange {
   std::size_t begin;
   std::size_t end;
 };
 
 /// Returns them in order, and those that overlap as one.
-std::vector<SecretPlace> secret_places(std::string_view url) {
+std::vector<SecretRange> secret_ranges_in_url(std::string_view url) {
   std::vector<std::string_view> secrets = secrets_of_url(url);
   std::erase_if(secrets, [](std::string_view one) { return one.empty(); });
   std::sort(secrets.begin(), secrets.end(), [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
-  std::vector<SecretPlace> places;
+  std::vector<SecretRange> places;
   for (const std::string_view secret : secrets) {
     const auto begin = static_cast<std::size_t>(secret.data() - url.data());
     if (places.empty() || begin > places.back().end) places.push_back({begin, begin});
@@ -52,7 +52,7 @@ std::string SecretVariables::take_from_url(const std::string& url, const std::st
   const std::string_view text = url;
   std::string rest;
   std::size_t done = 0;
-  for (const auto [begin, end] : secret_places(text)) {
+  for (const auto [begin, end] : secret_ranges_in_url(text)) {
     rest += without_references(text.substr(done, begin - done));
     rest +=
         take(prefix + "_" + kind_of_secret(text.substr(0, begin), text.substr(end)), text.substr(begin, end - begin));

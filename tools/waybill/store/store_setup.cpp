@@ -18,15 +18,17 @@
 namespace waybill::cli {
 namespace {
 
-std::filesystem::path folder_around(const std::string& path) { return std::filesystem::path{path}.parent_path() / "."; }
+std::filesystem::path containing_folder(const std::string& path) {
+  return std::filesystem::path{path}.parent_path() / ".";
+}
 
 bool is_absent(const std::string& path) { return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT; }
 
 /// SQLite makes files with mode 0644 at most, whatever the umask; those beside a store get its owner and mode. So the
 /// file is made here, empty. What goes wrong is left for the store to meet and tell.
-void make_file_for_its_folder(const std::string& path) {
+void precreate_store_file(const std::string& path) {
   struct stat folder {};
-  if (::stat(folder_around(path).c_str(), &folder) != 0) return;
+  if (::stat(containing_folder(path).c_str(), &folder) != 0) return;
   const bool is_shared = (folder.st_mode & (S_ISGID | S_IWGRP | S_ISVTX)) == (S_ISGID | S_IWGRP);
   const bool is_for_another = ::geteuid() == 0 && folder.st_uid != 0;
   if (!is_shared && !is_for_another) return;
@@ -38,7 +40,7 @@ void make_file_for_its_folder(const std::string& path) {
   ::close(file);
 }
 
-Url without_recovery(Url url) {
+Url without_recover_option(Url url) {
   std::erase_if(url.query, [](const auto& option) { return option.first == "recover"; });
   return url;
 }
@@ -76,9 +78,9 @@ void require_writable_store(const std::string& path) {
 std::unique_ptr<IEventRepository> create_store(const Session& session, const Url& url) {
   const std::string path = store_file(url).path;
   if (path.empty() || !is_absent(path)) return session.open(url, OpenMode::create);
-  make_file_for_its_folder(path);
+  precreate_store_file(path);
   // An empty file of our own making is no damage.
-  return session.open(is_absent(path) ? url : without_recovery(url), OpenMode::create);
+  return session.open(is_absent(path) ? url : without_recover_option(url), OpenMode::create);
 }
 
 void create_missing_tables(const Session& session) {
@@ -135,7 +137,7 @@ bool check_store(const Session& session, bool create_tables) {
   try {
     (void)session.open(OpenMode::read_only);
     // The rows of an adopted table are examined only for one who will write.
-    if (adopted_table_of(session)) (void)session.open(without_recovery(url), OpenMode::read_write);
+    if (adopted_table_of(session)) (void)session.open(without_recover_option(url), OpenMode::read_write);
     return true;
   } catch (const StorageError& error) {
     const std::string* recover = url.option("recover");
@@ -156,7 +158,7 @@ bool check_store(const Session& session, bool create_tables) {
 
 bool could_write(const std::string& path) {
   if (::access(path.c_str(), W_OK) == 0) return !std::filesystem::is_directory(path);
-  return errno == ENOENT && ::access(folder_around(path).c_str(), W_OK) == 0;
+  return errno == ENOENT && ::access(containing_folder(path).c_str(), W_OK) == 0;
 }
 
 }  // namespace waybill::cli

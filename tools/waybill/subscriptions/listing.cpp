@@ -20,7 +20,7 @@ std::ptrdiff_t trouble_rank(const SubscriptionStats& one) {
 }
 
 // Only what is shown is searched, since matches would tell a secret letter by letter.
-bool mentions(const Subscription& one, const std::string& folded) {
+bool matches_search(const Subscription& one, const std::string& folded) {
   const auto has_it = [&](const std::string& text) { return detail::folded(text).find(folded) != std::string::npos; };
   const SubscriptionFilter& wants = one.wants;
   for (const auto* globs : {&wants.channels, &wants.topics, &wants.event_types, &wants.aggregate_types})
@@ -32,11 +32,11 @@ bool mentions(const Subscription& one, const std::string& folded) {
 
 }  // namespace
 
-std::size_t keep_page(std::vector<SubscriptionStats>& all, const SubscriptionListing& listing) {
+std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const SubscriptionListing& listing) {
   const std::string folded = detail::folded(listing.search);
   std::vector<std::pair<std::ptrdiff_t, std::size_t>> found;
   for (std::size_t at = 0; at < all.size(); ++at)
-    if (folded.empty() || mentions(all[at].subscription, folded)) found.emplace_back(trouble_rank(all[at]), at);
+    if (folded.empty() || matches_search(all[at].subscription, folded)) found.emplace_back(trouble_rank(all[at]), at);
   std::sort(found.begin(), found.end());
   std::vector<SubscriptionStats> page;
   for (std::size_t at = listing.offset; at < found.size() && (listing.limit == 0 || page.size() < listing.limit); ++at)

@@ -18,6 +18,6 @@ struct SubscriptionListing {
 
 /// Leaves the page in `all`: those that are down first, then those that fail, have dead deliveries, are paused or
 /// retry, and within each kind in the order that they had. Returns how many match the search.
-std::size_t keep_page(std::vector<SubscriptionStats>& all, const SubscriptionListing& listing);
+std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const SubscriptionListing& listing);
 
 }  // namespace waybill::cli

@@ -27,7 +27,8 @@ std::string fresh_secret() {
   });
 }
 
-void require_fitting_address(const TransportRegistry& transports, const IEventQueries& store, const std::string& to) {
+void require_address_valid_for_store(const TransportRegistry& transports, const IEventQueries& store,
+                                     const std::string& to) {
   detail::require_address("to: this address", store.store_traits().fixed_fields,
                           [&](const Event& event) { transports.check_address(to, event); });
 }
@@ -45,7 +46,7 @@ Url place_of_destination(const std::string& to) {
 
 }  // namespace
 
-Duration read_overlap(const std::optional<std::string>& text) {
+Duration parse_secret_overlap(const std::optional<std::string>& text) {
   const std::optional<Duration> overlap = parse_duration(text.value_or("24h"));
   if (!overlap || *overlap > DurationRange{}.max)
     throw ConfigError("overlap: must be a duration, such as 0s, 12h or 7d");
@@ -86,7 +87,7 @@ SubscriptionManager::Saved SubscriptionManager::add(const nlohmann::json& fields
   Saved saved{read_subscription(fields)};
   Subscription& subscription = saved.subscription;
   require_allowed_destination(subscription.to);
-  require_fitting_address(transports_, store_, subscription.to);
+  require_address_valid_for_store(transports_, store_, subscription.to);
   if (!secret && subscription.is_webhook()) saved.secret = fresh_secret();
   set_webhook_secret(subscription, secret.value_or(saved.secret));
   if (!Subscriptions{store_}.add(subscription, read_subscription_start(fields, store_.now())))
@@ -117,7 +118,7 @@ SubscriptionManager::Saved SubscriptionManager::change(const std::string& name, 
     apply_subscription_fields(fields, subscription);
     require_valid(subscription);
     require_allowed_destination(subscription.to);
-    if (fields.contains("to")) require_fitting_address(transports_, store_, subscription.to);
+    if (fields.contains("to")) require_address_valid_for_store(transports_, store_, subscription.to);
     made = !secret && !was_webhook && subscription.is_webhook() ? fresh_secret() : "";
     if (secret || was_webhook != subscription.is_webhook()) set_webhook_secret(subscription, secret.value_or(made));
   });

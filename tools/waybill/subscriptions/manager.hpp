@@ -14,7 +14,7 @@
 namespace waybill::cli {
 
 /// Reads how long the secret before a rotation signs beside the new one. The default is 24 hours. Throws ConfigError.
-[[nodiscard]] Duration read_overlap(const std::optional<std::string>& text);
+[[nodiscard]] Duration parse_secret_overlap(const std::optional<std::string>& text);
 
 /// SubscriptionRefusal is thrown for a valid request that does not fit the store's subscriptions.
 class SubscriptionRefusal : public std::runtime_error {

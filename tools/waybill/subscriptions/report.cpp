@@ -48,7 +48,7 @@ std::vector<DestinationHealth> health_of(const std::vector<SubscriptionStats>& a
 }
 
 /// Joins a list with commas, and returns an empty text for null.
-std::string field_for_people(const Reported& value) {
+std::string field_as_plain_text(const Reported& value) {
   if (value.is_null()) return {};
   if (value.is_primitive()) return value.is_string() ? value.get<std::string>() : value.dump();
   std::string text;
@@ -56,11 +56,12 @@ std::string field_for_people(const Reported& value) {
   return text;
 }
 
-std::string wants_text(const Subscription& subscription) {
+std::string filter_text(const Subscription& subscription) {
   const Reported fields = subscription_fields(subscription, false);
   std::string text;
   for (const char* key : {"channel", "topic", "type", "aggregate_type", "where"})
-    if (!fields[key].empty()) text.append(text.empty() ? "" : "; ").append(key) += " " + field_for_people(fields[key]);
+    if (!fields[key].empty())
+      text.append(text.empty() ? "" : "; ").append(key) += " " + field_as_plain_text(fields[key]);
   return text.empty() ? "all events" : text;
 }
 
@@ -83,7 +84,7 @@ std::string why_down(const std::vector<Explanation>& reasons) {
   return {};
 }
 
-std::string delivery_outlook(const Delivery& delivery, const std::vector<Explanation>& reasons) {
+std::string delivery_status_text(const Delivery& delivery, const std::vector<Explanation>& reasons) {
   const std::string why = delivery.reason.empty() ? "" : " (" + delivery.reason + ")";
   if (delivery.state == Delivery::State::delivered)
     return delivery.last_try ? "at " + format_short(*delivery.last_try) : "";
@@ -185,7 +186,7 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventReposi
     std::string status{to_string(health[at].status)};
     if (health[at].status == DestinationHealth::Status::no_relay) status = status_text(health[at]);
     table.add({subscription.name, status, std::to_string(health[at].backlog), std::to_string(one.dead),
-               std::to_string(one.delivered), wants_text(subscription),
+               std::to_string(one.delivered), filter_text(subscription),
                shown_destination(subscription) + (subscription.configured ? " (configured)" : "")});
   }
   table.print();
@@ -199,7 +200,7 @@ void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepos
   for (const auto& [key, value] : object.items()) {
     std::string line = key;
     line.resize(18, ' ');
-    if (const std::string text = field_for_people(value); !text.empty()) print_line(line + printable_line(text));
+    if (const std::string text = field_as_plain_text(value); !text.empty()) print_line(line + printable_line(text));
   }
 }
 
@@ -229,8 +230,8 @@ void print_deliveries(const EventDeliveries& known, const std::vector<Explanatio
   auto reasons_of = reasons_by_subscription(reasons);
   for (const Delivery& one : known.deliveries) {
     const std::vector<Explanation>& own = reasons_of[one.subscription];
-    table.add({one.subscription, std::string{to_string(one.state)}, delivery_outlook(one, own)});
-    if (const std::string cures = cures_of(own, session); !cures.empty()) table.add({"", "", "-> " + cures});
+    table.add({one.subscription, std::string{to_string(one.state)}, delivery_status_text(one, own)});
+    if (const std::string cures = advice_text(own, session); !cures.empty()) table.add({"", "", "-> " + cures});
   }
   table.print();
   print_history(known.history);

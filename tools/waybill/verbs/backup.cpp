@@ -44,7 +44,8 @@ Examples:
 
 /// Calls `work` with the options of the store's kind.
 template <class Work>
-BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenMode mode, [[maybe_unused]] Work work) {
+BackupFacts run_backup_operation(const Session& session, const BackupFile& file, OpenMode mode,
+                                 [[maybe_unused]] Work work) {
   if (file.path.empty() || file.path == "-") throw ConfigError("a file name is required, such as monday.db");
   std::signal(SIGXFSZ, SIG_IGN);  // The write then fails, and the partial file is removed.
   const Url url = session.store_url();
@@ -62,7 +63,7 @@ BackupFacts on_stored_data(const Session& session, const BackupFile& file, OpenM
                     " can't be backed up or restored; only SQLite, MySQL and PostgreSQL can");
 }
 
-int tell_of_backup(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {
+int print_backup_result(const BackupFacts& facts, const char* done, const BackupFile& file, const Session& session) {
   if (session.common.json) {
     print_json_line(object_text({{"file", file.path},
                                  {"events", facts.events},
@@ -85,7 +86,8 @@ Action define_backup(CLI::App& app, Session& session) {
   app.footer(kBackupExamples);
   return [file, &session] {
     const auto work = [](const auto& store, const BackupFile& to) { return back_up(store, to); };
-    return tell_of_backup(on_stored_data(session, *file, OpenMode::read_only, work), " backed up to ", *file, session);
+    return print_backup_result(run_backup_operation(session, *file, OpenMode::read_only, work), " backed up to ", *file,
+                               session);
   };
 }
 
@@ -96,8 +98,8 @@ Action define_restore(CLI::App& app, Session& session) {
   app.footer(kRestoreExamples);
   return [file, &session] {
     const auto work = [](const auto& store, const BackupFile& from) { return restore(store, from); };
-    return tell_of_backup(on_stored_data(session, *file, OpenMode::read_write, work), " restored from ", *file,
-                          session);
+    return print_backup_result(run_backup_operation(session, *file, OpenMode::read_write, work), " restored from ",
+                               *file, session);
   };
 }
 

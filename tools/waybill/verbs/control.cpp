@@ -83,7 +83,7 @@ int run_command(CommandOptions options, const Session& session) {
     for (const std::string& name : result.left_out) text += " subscription:" + name;
     text += '\n';
   }
-  session.common.json ? print_json_line(json_text(commanded_json(result))) : print(text);
+  session.common.json ? print_json_line(json_text(command_result_json(result))) : print(text);
   return status;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// The verbs about running relays.
+// Declares the subcommands ("verbs") that control running relays: `pause`, `resume`, `try` and `who`.
 
 #include "verb.hpp"
 

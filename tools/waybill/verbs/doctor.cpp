@@ -71,7 +71,7 @@ Finding progress_finding(IEventRepository& store) {
           "see what that relay waits for; when it is gone, its lease runs out and another one takes over"};
 }
 
-Finding ahead_finding(IEventRepository& store) {
+Finding clock_step_finding(IEventRepository& store) {
   const std::size_t ahead = store.waits_ahead();
   if (ahead == 0) return {Level::ok, "clock-step", "no lease or retry time began in the future", {}};
   return {Level::warning, "clock-step",
@@ -92,7 +92,7 @@ Finding verdict_finding(IEventRepository& store, const Session& session) {
           "see `" + command_for(session, "check") + "`"};
 }
 
-Finding with_way_to_preset(Finding finding, IEventRepository& store, const Session& session) {
+Finding with_preset_advice(Finding finding, IEventRepository& store, const Session& session) {
   if (finding.name == "preset" && read_rules(store).find("preset") == nullptr)
     finding.advice = "to adopt one: " + preset_command_for(store, session);
   return finding;
@@ -135,16 +135,17 @@ struct DoctorArguments {
 }
 
 /// Collects the findings, and the worst level among those that count for the exit status.
-class Examination {
+class FindingCollector {
  public:
-  Examination(IEventRepository& store, const Session& session, const DoctorArguments& arguments) : session_(session) {
+  FindingCollector(IEventRepository& store, const Session& session, const DoctorArguments& arguments)
+      : session_(session) {
     using enum Problem::Kind;
     const bool strict = arguments.strict;
     guarded({"store"}, true, [&] {
       for (Finding& finding : store.diagnose()) add(std::move(finding), true);
     });
     guarded({"preset"}, true, [&] {
-      for (Finding& finding : rule_findings(store)) add(with_way_to_preset(std::move(finding), store, session), strict);
+      for (Finding& finding : rule_findings(store)) add(with_preset_advice(std::move(finding), store, session), strict);
     });
     StoreCounts counts;
     guarded({"backlog", "dead"}, true, [&] {
@@ -154,7 +155,7 @@ class Examination {
       add_problems(dead_problems(counts), "dead", {dead}, "no dead events", true);
     });
     guarded({"in-progress"}, true, [&] { add(progress_finding(store), true); });
-    guarded({"clock-step"}, true, [&] { add(ahead_finding(store), true); });
+    guarded({"clock-step"}, true, [&] { add(clock_step_finding(store), true); });
     guarded({"security"}, strict, [&] {
       for (Finding& finding : weak_security(session.common, store)) add(std::move(finding), strict);
     });
@@ -258,7 +259,7 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
   try {
     // A log that goes straight through has no store to examine.
     if (!kWithLog || of_logs.empty() || !(url.empty() || is_memory_store(url))) {
-      Examination examination(*session.open(OpenMode::read_only), session, arguments);
+      FindingCollector examination(*session.open(OpenMode::read_only), session, arguments);
       findings = std::move(examination.findings);
       status = static_cast<int>(examination.worst);
     }

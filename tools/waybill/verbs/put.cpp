@@ -80,8 +80,9 @@ class OrderGaps {
  public:
   void add(const NewEvent& missing, const PutEntry& entry) {
     const std::size_t bytes = missing.aggregate_type.size() + missing.aggregate_id.size();
-    if (missing.aggregate_type.empty() || missing.aggregate_id.empty() || bytes > kLongest || gaps_.size() == kMost) {
-      if (!nameless_) nameless_ = Gap{entry};
+    if (missing.aggregate_type.empty() || missing.aggregate_id.empty() || bytes > kMaxAggregateBytes ||
+        gaps_.size() == kMaxGaps) {
+      if (!gap_of_unknown_aggregate_) gap_of_unknown_aggregate_ = Gap{entry};
       return;
     }
     Gap& gap = gaps_.try_emplace({missing.aggregate_type, missing.aggregate_id}, Gap{entry}).first->second;
@@ -91,28 +92,31 @@ class OrderGaps {
   /// Returns what a stored event has overtaken. Each gap is reported once.
   [[nodiscard]] std::optional<std::string> overtaken_by(const NewEvent& stored, const PutEntry& entry) {
     const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
-    if (found != gaps_.end() && found->second.is_news(entry))
+    if (found != gaps_.end() && found->second.is_first_overtaken_by(entry))
       return "overtakes the event of " + stored.aggregate_type + "/" + stored.aggregate_id + " that was not stored (" +
              to_string(found->second.entry.place) + ")";
-    if (nameless_ && nameless_->is_news(entry))
-      return "and later ones may overtake what was not stored (" + to_string(nameless_->entry.place) + ")";
+    if (gap_of_unknown_aggregate_ && gap_of_unknown_aggregate_->is_first_overtaken_by(entry))
+      return "and later ones may overtake what was not stored (" + to_string(gap_of_unknown_aggregate_->entry.place) +
+             ")";
     return std::nullopt;
   }
 
  private:
   // These bound the memory.
-  static constexpr std::size_t kMost = 10'000;
-  static constexpr std::size_t kLongest = 512;
+  static constexpr std::size_t kMaxGaps = 10'000;
+  static constexpr std::size_t kMaxAggregateBytes = 512;
 
   struct Gap {
     PutEntry entry;
     bool told{false};
 
-    bool is_news(const PutEntry& stored) { return stored.number > entry.number && !std::exchange(told, true); }
+    bool is_first_overtaken_by(const PutEntry& stored) {
+      return stored.number > entry.number && !std::exchange(told, true);
+    }
   };
 
   std::map<std::pair<std::string, std::string>, Gap> gaps_;
-  std::optional<Gap> nameless_;  ///< the first whose aggregate is not known
+  std::optional<Gap> gap_of_unknown_aggregate_;  ///< Only the first such gap is kept.
 };
 
 /// Reads the input of one run and appends it in batches.
@@ -135,7 +139,7 @@ class PutJob {
   void warn(const std::string& warning);
   void flush();
   void append_one_by_one();
-  void account(std::size_t index, const AppendResult& result);
+  void record_append_result(std::size_t index, const AppendResult& result);
   void show_progress(std::uint64_t line);
   void clear_progress();
   [[nodiscard]] int stopped(const StorageError& error);
@@ -148,17 +152,17 @@ class PutJob {
   Limits limits_{repository_->store_traits().limits};
   input::InputFile input_;
   std::unique_ptr<input::EventReader> reader_;
-  std::uint64_t read_{0};
+  std::uint64_t entries_read_{0};
   waybill::detail::CheckedBatch batch_;
-  std::vector<PutEntry> entries_;  ///< where each event of the batch came from
-  std::set<std::string> numbers_;  ///< of the batch, with --stop-on-error
+  std::vector<PutEntry> entries_;                 ///< where each event of the batch came from
+  std::set<std::string> event_numbers_in_batch_;  ///< It is used only with --stop-on-error.
   OrderGaps gaps_;
-  std::optional<input::Place> stop_;  ///< where the run has ended early
+  std::optional<input::Place> stopped_at_;  ///< where the run has ended early
   std::size_t batch_bytes_{0};
   PutCounts counts_;
-  bool progress_{::isatty(STDERR_FILENO) == 1 && !session_.common.quiet};
+  bool shows_progress_{::isatty(STDERR_FILENO) == 1 && !session_.common.quiet};
   bool progress_shown_{false};
-  std::chrono::steady_clock::time_point next_progress_{};
+  std::chrono::steady_clock::time_point next_progress_at_{};
 };
 
 input::ReadOptions PutJob::read_options() const {
@@ -179,7 +183,7 @@ void PutJob::report(const NewEvent& event, const PutEntry& entry, const std::str
   clear_progress();
   std::fprintf(stderr, "%s: %s\n", to_string(entry.place).c_str(), printable_line(reason).c_str());
   gaps_.add(event, entry);
-  if (options_.stop_on_error && !stop_) stop_ = entry.place;
+  if (options_.stop_on_error && !stopped_at_) stopped_at_ = entry.place;
 }
 
 void PutJob::warn(const std::string& warning) {
@@ -189,17 +193,17 @@ void PutJob::warn(const std::string& warning) {
 
 /// A conflict does not keep the rest of its batch out, so an event that may have one must be the last of it.
 bool PutJob::may_conflict(const NewEvent& event) {
-  if (!numbers_.insert(event.event_no).second) return true;
+  if (!event_numbers_in_batch_.insert(event.event_no).second) return true;
   const auto stored = repository_->find(event.event_no);
   return stored && !content_difference(*stored, event).empty();
 }
 
 void PutJob::take(input::Item& item) {
-  const PutEntry entry{item.place, ++read_};
+  const PutEntry entry{item.place, ++entries_read_};
   for (const std::string& warning : item.warnings) warn(warning + " (first in " + to_string(item.place) + ")");
   if (!item.refusal.empty()) {
     if (options_.stop_on_error) flush();
-    if (stop_) return;
+    if (stopped_at_) return;
     ++counts_.refused;
     return report(item.checked ? item.checked->get() : item.event, entry, item.refusal);
   }
@@ -225,7 +229,7 @@ void PutJob::read_all() {
       item.refusal = error.what();
     }
   });
-  while (!stop_) {
+  while (!stopped_at_) {
     input::Item* item = items.next();
     if (item == nullptr) break;
     take(*item);
@@ -234,7 +238,7 @@ void PutJob::read_all() {
   flush();
 }
 
-void PutJob::account(std::size_t index, const AppendResult& result) {
+void PutJob::record_append_result(std::size_t index, const AppendResult& result) {
   const NewEvent& event = batch_.events()[index];
   const PutEntry& entry = entries_[index];
   switch (result.status) {
@@ -264,21 +268,21 @@ void PutJob::flush() {
   const waybill::detail::CheckedBatch::Proof proof(batch_);
   try {
     const auto results = repository_->append(batch_.events());
-    for (std::size_t index = 0; index < results.size(); ++index) account(index, results[index]);
+    for (std::size_t index = 0; index < results.size(); ++index) record_append_result(index, results[index]);
   } catch (const InvalidEvent&) {
     append_one_by_one();  // The store has a limit that it does not declare, and the good lines must get in.
   }
   batch_.clear();
   entries_.clear();
-  numbers_.clear();
+  event_numbers_in_batch_.clear();
   batch_bytes_ = 0;
 }
 
 void PutJob::append_one_by_one() {
-  for (std::size_t index = 0; index < batch_.events().size() && !stop_; ++index) {
+  for (std::size_t index = 0; index < batch_.events().size() && !stopped_at_; ++index) {
     try {
       const auto results = repository_->append(batch_.events().subspan(index, 1));
-      account(index, results.front());
+      record_append_result(index, results.front());
     } catch (const InvalidEvent& error) {
       ++counts_.refused;
       report(batch_.events()[index], entries_[index], error.what());
@@ -290,10 +294,10 @@ void PutJob::append_one_by_one() {
 }
 
 void PutJob::show_progress(std::uint64_t line) {
-  if (!progress_) return;
+  if (!shows_progress_) return;
   const auto now = std::chrono::steady_clock::now();
-  if (now < next_progress_) return;
-  next_progress_ = now + kProgressEvery;
+  if (now < next_progress_at_) return;
+  next_progress_at_ = now + kProgressEvery;
   progress_shown_ = true;
   std::fprintf(stderr, "\rput: %llu lines read, %llu inserted", static_cast<unsigned long long>(line),
                static_cast<unsigned long long>(counts_.inserted));
@@ -317,14 +321,14 @@ void PutJob::print_json() const {
                           {"duplicates", counts_.duplicates},
                           {"conflicts", counts_.conflicts},
                           {"refused", counts_.refused},
-                          {"complete", !stop_},
-                          {"resume_line", stop_ ? stop_->line : 0, stop_.has_value()}}));
+                          {"complete", !stopped_at_},
+                          {"resume_line", stopped_at_ ? stopped_at_->line : 0, stopped_at_.has_value()}}));
 }
 
 /// The batch under way was not written, all before it was.
 int PutJob::stopped(const StorageError& error) {
   clear_progress();
-  stop_ = entries_.front().place;
+  stopped_at_ = entries_.front().place;
   print_json();
   const std::string line = std::to_string(entries_.front().place.line);
   const std::string advice = reader_->is_lines()
@@ -346,10 +350,10 @@ int PutJob::run() {
   } catch (const input::FormError& error) {
     clear_progress();
     ++counts_.refused;
-    stop_ = input::Place{1};
+    stopped_at_ = input::Place{1};
     print_json();
-    session_.complain(
-        "put", (read_ == 0 ? "nothing is stored: " : "the file has changed meanwhile: ") + std::string{error.what()});
+    session_.complain("put", (entries_read_ == 0 ? "nothing is stored: " : "the file has changed meanwhile: ") +
+                                 std::string{error.what()});
     return kNotAccepted;
   } catch (const std::system_error&) {  // the input broke off: what was read is kept
     flush();
@@ -358,7 +362,8 @@ int PutJob::run() {
     throw;
   }
   clear_progress();
-  session_.tell(summary() + (stop_ ? "; stopped at " + to_string(*stop_) + ": mend it and put the input again" : ""));
+  session_.tell(summary() +
+                (stopped_at_ ? "; stopped at " + to_string(*stopped_at_) + ": mend it and put the input again" : ""));
   print_json();
   return counts_.conflicts + counts_.refused > 0 ? kNotAccepted : kDone;
 }

@@ -59,22 +59,22 @@ Examples:
   waybill send --store sqlite:events.db --again --topic order.paid --since 3h --until 2h --dry-run)";
 
 /// Describes one of the three verbs.
-struct ManualVerb {
+struct ChangeVerb {
   const char* name;
   const char* done;
   const char* examples;
   ChangeResult (*run)(IEventRepository&, const ChangeRequest&);
 };
-constexpr ManualVerb kRetry{"retry", "requeued", kRetryExamples, retry_events};
-constexpr ManualVerb kCancel{"cancel", "cancelled", kCancelExamples, cancel_events};
-constexpr ManualVerb kSend{"send", "queued", kSendExamples, send_events};
+constexpr ChangeVerb kRetry{"retry", "requeued", kRetryExamples, retry_events};
+constexpr ChangeVerb kCancel{"cancel", "cancelled", kCancelExamples, cancel_events};
+constexpr ChangeVerb kSend{"send", "queued", kSendExamples, send_events};
 
 std::string deliveries_text(std::size_t count) {
   return std::to_string(count) + (count == 1 ? " delivery" : " deliveries");
 }
 
 /// Sums up the events that a filter has chosen in vain. They all have the same kind of reason.
-std::string refusals_text(const decltype(ChangeResult::refused)& refused, const ManualVerb& manual) {
+std::string refusals_text(const decltype(ChangeResult::refused)& refused, const ChangeVerb& manual) {
   constexpr std::size_t kMostNamed = 5;
   if (const auto& [number, why] = refused.front(); &manual != &kCancel)
     return "warning: left out " + counted(refused.size(), "event") + "; " + shown_number(number) + ": " + why;
@@ -85,13 +85,13 @@ std::string refusals_text(const decltype(ChangeResult::refused)& refused, const 
   return text + (refused.size() > kMostNamed ? " ..." : "");
 }
 
-struct ManualOptions {
+struct ChangeVerbOptions {
   FilterOptions filter;
   ChangeRequest request;
   bool all{false};
 };
 
-int run_change(const ManualOptions& options, const ManualVerb& manual, const Session& session) {
+int run_change(const ChangeVerbOptions& options, const ChangeVerb& manual, const Session& session) {
   ChangeRequest request = options.request;
   if (request.numbers.empty() != (options.filter.any() || options.all))
     throw ConfigError(request.numbers.empty()
@@ -136,8 +136,8 @@ int run_change(const ManualOptions& options, const ManualVerb& manual, const Ses
   return refused.empty() || is_search ? kDone : kFailed;
 }
 
-Action define_change(CLI::App& app, Session& session, const ManualVerb& manual) {
-  const auto options = std::make_shared<ManualOptions>();
+Action define_change(CLI::App& app, Session& session, const ChangeVerb& manual) {
+  const auto options = std::make_shared<ChangeVerbOptions>();
   ChangeRequest& request = options->request;
   add_operands(app, "EVENT_NO", request.numbers, "the event numbers to act on; give these, or else a filter or --all");
   add_filter_options(app, options->filter);

@@ -78,8 +78,8 @@ server::Access access_of(const ServeArguments& arguments, const server::HttpServ
 }
 
 void warn_of_open_secrets(const ServeArguments& arguments, const server::ListenAddress& address, const LogSink& log) {
-  warn_if_all_may_read(log, arguments.tokens);
-  warn_if_all_may_read(log, arguments.key);
+  warn_if_world_readable(log, arguments.tokens);
+  warn_if_world_readable(log, arguments.key);
   if (!arguments.tokens.empty() && arguments.certificate.empty() && !server::is_this_machine(address.host))
     log(LogLevel::warning, "without TLS, tokens and events can be read on their way to " + address.host +
                                "; use --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");

@@ -56,7 +56,7 @@ struct SetupOptions {
 };
 
 /// Returns the path of a file that goes with the configuration, such as waybill.env for waybill.toml.
-std::string beside_config(const std::string& config, const char* ending) {
+std::string companion_file_path(const std::string& config, const char* ending) {
   constexpr std::string_view kToml = ".toml";
   return config.substr(0, config.size() - (config.ends_with(kToml) ? kToml.size() : 0)) + ending;
 }
@@ -82,7 +82,7 @@ std::string with_absolute_paths(const std::string& text) {
   return Url::parse(url.to_string()).to_string();
 }
 
-void require_room_for(const std::string& path, bool force) {
+void require_may_write_file(const std::string& path, bool force) {
   std::error_code unknown;
   const std::filesystem::file_status status = std::filesystem::symlink_status(path, unknown);
   if (exists(status) && !is_regular_file(status))
@@ -96,7 +96,7 @@ void require_room_for(const std::string& path, bool force) {
 class SetupJob {
  public:
   SetupJob(const SetupOptions& options, const Session& session)
-      : options_(options), session_(session), env_path_(beside_config(options.out, ".env")) {}
+      : options_(options), session_(session), env_path_(companion_file_path(options.out, ".env")) {}
 
   int run() {
     if (session_.common.store.empty() && session_.common.listed.empty())
@@ -108,10 +108,10 @@ class SetupJob {
       throw ConfigError("no destination is given; use --to URL, such as --to kafka://HOST or --to stdout:");
     if (options_.out.empty() || options_.out == "-") throw ConfigError("--out needs the name of a file");
     if (printable_line(options_.out) != options_.out) throw ConfigError("--out: the name must be printable UTF-8");
-    require_room_for(options_.out, options_.force);
-    look_at_database(store, detail::as_store_url(session_.common.store));
-    look_at_destinations(std::move(routes));
-    look_for_connector(store);
+    require_may_write_file(options_.out, options_.force);
+    inspect_database(store, detail::as_store_url(session_.common.store));
+    inspect_destinations(std::move(routes));
+    detect_connector_in_kafka(store);
     findings_.insert(findings_.begin(), choices_.database.findings.begin(), choices_.database.findings.end());
     choose_preset(store);
     warn_of_variables();
@@ -124,7 +124,7 @@ class SetupJob {
   }
 
  private:
-  void look_at_database(const Url& store, const std::string& url) {
+  void inspect_database(const Url& store, const std::string& url) {
     DatabaseSurvey& database = choices_.database = survey_database(url, session_.common.table);
     database.url = with_absolute_paths(database.url);
     // The file may be meant for another machine, such as a device.
@@ -134,11 +134,11 @@ class SetupJob {
     if (!database.follows_log) return;
     Url file;
     file.scheme = "sqlite";
-    file.path = beside_config(options_.out, "-events.db");
+    file.path = companion_file_path(options_.out, "-events.db");
     choices_.store_of_log = with_absolute_paths(file.to_string());
   }
 
-  void look_at_destinations(std::vector<RouteOptions> routes) {
+  void inspect_destinations(std::vector<RouteOptions> routes) {
     OpenContext context;
     context.open_store = [this] { return session_.stores.open("memory:"); };
     for (RouteOptions& route : routes) {
@@ -152,7 +152,7 @@ class SetupJob {
   }
 
   /// Where the database can't show a connector, its records in Kafka do.
-  void look_for_connector(const Url& store) {
+  void detect_connector_in_kafka(const Url& store) {
     if (choices_.database.takeover == Takeover::none) return;
     std::vector<ConnectorFormat> formats;
     formats.reserve(choices_.routes.size());
@@ -161,7 +161,7 @@ class SetupJob {
     if (choices_.database.takeover == Takeover::unknown) {
       if (std::ranges::none_of(formats, &ConnectorFormat::has_records)) return;
       const std::string url = detail::as_store_url(session_.common.store);
-      look_at_database(store, url + (url.find('?') == std::string::npos ? "?" : "&") + "existing=skip");
+      inspect_database(store, url + (url.find('?') == std::string::npos ? "?" : "&") + "existing=skip");
     }
     for (std::size_t at = 0; at < formats.size(); ++at) {
       choices_.routes[at].url = formats[at].url;
@@ -211,7 +211,7 @@ class SetupJob {
     choices_.env_file = std::filesystem::path{env_path_}.filename().string();
     const std::string text = setup_text(choices_, secrets_);
     if (const std::string secrets = secrets_.file_text(); !secrets.empty()) {
-      require_room_for(env_path_, options_.force);
+      require_may_write_file(env_path_, options_.force);
       write_new_file(env_path_, secrets, 0600, options_.force);
     }
     write_new_file(options_.out, text, 0644, options_.force);
@@ -227,7 +227,7 @@ class SetupJob {
   }
 
   /// Returns what the user has to do before the last of those commands.
-  [[nodiscard]] std::vector<std::string> before_relay() const {
+  [[nodiscard]] std::vector<std::string> steps_before_relay() const {
     if (choices_.database.takeover == Takeover::slot)
       return {"Now stop the connector. Keep its slot: slot.drop.on.stop must not be true."};
     if (choices_.database.takeover != Takeover::overlap) return {};
@@ -242,7 +242,7 @@ class SetupJob {
         secrets_.names().empty() ? "" : ", and its secrets to " + env_path_ + ", which only you can read";
     print_line("\n" + printable_line("Wrote " + options_.out + secrets + ". Next:"));
     std::vector<std::string> steps = next_commands();
-    for (const std::string& words : before_relay()) steps.insert(steps.end() - 1, "# " + words);
+    for (const std::string& words : steps_before_relay()) steps.insert(steps.end() - 1, "# " + words);
     for (const std::string& step : steps) print_line("  " + step);
   }
 
@@ -264,7 +264,7 @@ class SetupJob {
                                  {"reason", choices_.database.reason},
                                  {"findings", findings},
                                  {"next", next_commands(), is_written},
-                                 {"before_relay", before_relay(), is_written && !before_relay().empty()}}));
+                                 {"before_relay", steps_before_relay(), is_written && !steps_before_relay().empty()}}));
   }
 
   const SetupOptions& options_;

@@ -54,7 +54,7 @@ std::string outcome_of(const Event& event, IEventRepository& store) {
 }
 
 /// Says why no subscription has a delivery of an event whose route sends nothing.
-std::string why_nobody_has(const Event& event) {
+std::string why_no_subscription_has(const Event& event) {
   if (event.archived)
     return "handed over to the subscriptions, and moved to the archive, which does not tell who got it";
   return "no delivery: its route only hands events over to the subscriptions, and either none wanted it, or those that "
@@ -62,14 +62,14 @@ std::string why_nobody_has(const Event& event) {
 }
 
 /// Says where the event is for its route, and what happens next.
-void print_outlook(const Event& event, std::vector<Explanation> reasons, const std::vector<Delivery>& deliveries,
-                   IEventRepository& store, const Session& session) {
+void print_route_status(const Event& event, std::vector<Explanation> reasons, const std::vector<Delivery>& deliveries,
+                        IEventRepository& store, const Session& session) {
   print_line("");
   std::erase_if(reasons, [](const Explanation& one) { return one.destination && one.destination->is_subscription; });
   if (!reasons.empty()) {
     const std::string state = is_dead(event) ? "dead" : std::string{to_string(event.publish_status)};
     print_line(printable_line(state + ": " + details_of(reasons)));
-    if (const std::string cures = cures_of(reasons, session); !cures.empty())
+    if (const std::string cures = advice_text(reasons, session); !cures.empty())
       print_line("  -> " + printable_line(cures));
     return;
   }
@@ -79,7 +79,7 @@ void print_outlook(const Event& event, std::vector<Explanation> reasons, const s
       if (one.state != Delivery::State::delivered)
         missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
   if (handover_of(store, event)) {
-    if (deliveries.empty()) return print_line(why_nobody_has(event));
+    if (deliveries.empty()) return print_line(why_no_subscription_has(event));
     return print_line(missing.empty() ? "succeeded: delivered to " + counted(deliveries.size(), "subscription")
                                       : "not delivered to " + missing);
   }
@@ -157,7 +157,7 @@ int run(const ShowOptions& options, const Session& session) {
   const std::vector<Attempt> attempts = repository->attempts(event->id);
   if (!attempts.empty()) print_line("\nfailed deliveries");
   for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));
-  print_outlook(*event, reasons, known.deliveries, *repository, session);
+  print_route_status(*event, reasons, known.deliveries, *repository, session);
   if constexpr (kWithSubscriptions) print_deliveries(known, reasons, session);
   return kDone;
 }

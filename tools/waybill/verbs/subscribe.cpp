@@ -53,7 +53,7 @@ class SubscribeJob {
     subscriber_ =
         make_subscriber(options.url, std::move(wanted),
                         {[this](const ReceivedEvent& event) { print_event(event); },
-                         [this](const Gap& gap) { tell_gap(gap); }, [](const Bookmark&) { finish_output(); }});
+                         [this](const Gap& gap) { report_gap(gap); }, [](const Bookmark&) { finish_output(); }});
   }
 
   int run() {
@@ -70,10 +70,10 @@ class SubscribeJob {
  private:
   void print_event(const ReceivedEvent& event) {
     print_json_line(to_cloudevent(event));
-    if (options_.count != 0 && ++printed_ >= options_.count) subscriber_->stop();
+    if (options_.count != 0 && ++printed_events_ >= options_.count) subscriber_->stop();
   }
 
-  void tell_gap(const Gap& gap) const {
+  void report_gap(const Gap& gap) const {
     const auto place = [](const std::optional<Position>& position, const char* none) {
       return position && *position != Position{} ? format_time(position->time) : none;
     };
@@ -85,7 +85,7 @@ class SubscribeJob {
   const SubscribeOptions& options_;
   const Session& session_;
   std::unique_ptr<Subscriber> subscriber_;
-  std::size_t printed_{0};
+  std::size_t printed_events_{0};
 };
 
 }  // namespace

@@ -121,7 +121,7 @@ struct SubscriptionsOptions {
   std::vector<std::string> allowed;
 };
 
-std::string with_all(std::string text, char old_one, char new_one) {
+std::string with_character_replaced(std::string text, char old_one, char new_one) {
   std::replace(text.begin(), text.end(), old_one, new_one);
   return text;
 }
@@ -165,7 +165,8 @@ nlohmann::json SubscriptionsJob::fields() const {
   const std::vector<std::string> keys = subscription_keys();
   nlohmann::json fields{{"name", options_.name}};
   for (const auto& [name, values] : options_.given)
-    if (const std::string key = with_all(name, '-', '_'); std::find(keys.begin(), keys.end(), key) != keys.end())
+    if (const std::string key = with_character_replaced(name, '-', '_');
+        std::find(keys.begin(), keys.end(), key) != keys.end())
       fields[key] = values.size() == 1 ? nlohmann::json(values.front()) : nlohmann::json(values);
   if (const std::string* file = flag("template-file")) {
     if (fields.contains("template")) throw ConfigError("give either --template or --template-file, not both");
@@ -185,7 +186,7 @@ nlohmann::json SubscriptionsJob::fields() const {
       throw ConfigError("give either --bearer-token or --token-file, not both");
   if (flag("unset") == nullptr) return fields;
   for (const std::string& name : options_.given.at("unset"))
-    if (!fields.emplace(with_all(name, '-', '_'), nullptr).second)
+    if (!fields.emplace(with_character_replaced(name, '-', '_'), nullptr).second)
       throw ConfigError("--unset " + name + ": it is given a value, too");
   return fields;
 }
@@ -216,7 +217,8 @@ int SubscriptionsJob::list() {
   std::vector<SubscriptionStats> all = Subscriptions{*store_}.stats();
   std::erase_if(all, [&](const auto& one) { return !options_.name.empty() && one.subscription.name != options_.name; });
   const bool has_any = !all.empty();
-  const std::size_t total = session_.common.json && options_.given.empty() ? all.size() : keep_page(all, listing);
+  const std::size_t total =
+      session_.common.json && options_.given.empty() ? all.size() : filter_sort_and_paginate(all, listing);
   const Timestamp now = store_->now();
   if (session_.common.json)
     for (const SubscriptionStats& one : all)
@@ -255,15 +257,16 @@ int SubscriptionsJob::change() {
   const nlohmann::ordered_json after = subscription_fields(saved.subscription, false);
   for (const char* key : {"header", "bearer_token"})
     if (!given.contains(key) && !before[key].empty() && after[key].empty())
-      session_.log()(LogLevel::warning, options_.name + " has another server now, so its --" + with_all(key, '_', '-') +
+      session_.log()(LogLevel::warning, options_.name + " has another server now, so its --" +
+                                            with_character_replaced(key, '_', '-') +
                                             " is removed; give it again if that server is to have it");
   return report(saved, saved.changed ? "is changed" : "is unchanged");
 }
 
 int SubscriptionsJob::rotate() {
   const std::string* text = flag("overlap");
-  const Saved saved =
-      manager_.rotate(options_.name, read_overlap(text != nullptr ? std::optional{*text} : std::nullopt), secret());
+  const Saved saved = manager_.rotate(
+      options_.name, parse_secret_overlap(text != nullptr ? std::optional{*text} : std::nullopt), secret());
   const Subscription& rotated = saved.subscription;
   if (rotated.old_secret.empty()) return report(saved, "has a new secret, and no other signs");
   return report(saved,
@@ -309,7 +312,7 @@ int SubscriptionsJob::run() {
                            : "is removed");
 }
 
-void require_fitting_flags(const SubscriptionsOptions& options) {
+void require_flags_valid_for_action(const SubscriptionsOptions& options) {
   const std::string& action = options.action;
   if (options.name.empty() && action != "list")
     throw ConfigError("the name is missing: subscriptions " + action + " NAME");
@@ -329,7 +332,7 @@ void require_fitting_flags(const SubscriptionsOptions& options) {
 }
 
 /// Leaves in the help only what is about this action. CLI11 hides an option whose group is empty.
-void narrow_help(CLI::App& app, const std::string& action) {
+void limit_help_to_action(CLI::App& app, const std::string& action) {
   app.name(app.get_name() + " " + action);
   app.get_option("ACTION")->group("");
   if (action != "test" && kSaving.find(action) == std::string_view::npos)
@@ -355,7 +358,7 @@ Action define_subscriptions(CLI::App& app, Session& session) {
   app.add_option("ACTION", options->action, "what to do; default: list")
       ->check(CLI::IsMember({"add", "change", "list", "pause", "resume", "remove", "test", "rotate"}))
       ->each([&app](const std::string& action) {
-        if (app.get_help_ptr()->count() > 0) narrow_help(app, action);
+        if (app.get_help_ptr()->count() > 0) limit_help_to_action(app, action);
       });
   options->action = "list";
   app.add_option("NAME", options->name, "the subscription's name: letters, digits, . _ and -");
@@ -369,7 +372,7 @@ Action define_subscriptions(CLI::App& app, Session& session) {
     if (flag.actions == kSaving)
       option->description(flag.help)->group("For add and change");
     else
-      option->description(with_all(std::string{flag.actions}, ' ', '/') + ": " + flag.help);
+      option->description(with_character_replaced(std::string{flag.actions}, ' ', '/') + ": " + flag.help);
     option->multi_option_policy(flag.repeats ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);
   }
   // The callback runs before the environment and the file are read, so that WAYBILL_TO can't redirect a `change
@@ -381,7 +384,7 @@ Action define_subscriptions(CLI::App& app, Session& session) {
   });
   app.footer(kSubscriptionsExamples);
   return [options, &session] {
-    require_fitting_flags(*options);
+    require_flags_valid_for_action(*options);
     return SubscriptionsJob{*options, session}.run();
   };
 }

@@ -1,5 +1,5 @@
 #pragma once
-// The verbs that manage subscriptions.
+// Declares the subcommands ("verbs") `waybill subscriptions` and `waybill replay`.
 
 #include "verb.hpp"
 

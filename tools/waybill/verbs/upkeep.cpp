@@ -48,17 +48,18 @@ struct UpkeepOptions {
   bool dry_run{false};
 };
 
-struct Upkeep {
+struct MaintenanceVerb {
   const char* verb;
   const char* done;
   Removal removal;
   std::size_t (IEventUpkeep::*work)(Timestamp before, std::size_t limit);
 };
 
-constexpr Upkeep kArchive{"archive", "archived", Removal::archive, &IEventUpkeep::archive};
-constexpr Upkeep kPurge{"purge", "purged", Removal::purge, &IEventUpkeep::purge};
+constexpr MaintenanceVerb kArchive{"archive", "archived", Removal::archive, &IEventUpkeep::archive};
+constexpr MaintenanceVerb kPurge{"purge", "purged", Removal::purge, &IEventUpkeep::purge};
 
-int tell_what_is_due(const Upkeep& upkeep, IStoreMaintenance* care, Timestamp before, const Session& session) {
+int print_dry_run_count(const MaintenanceVerb& upkeep, IStoreMaintenance* care, Timestamp before,
+                        const Session& session) {
   if (care == nullptr) throw ConfigError("--dry-run needs a SQLite or MySQL store");
   const std::size_t count = care->count_due(upkeep.removal, before, SIZE_MAX);
   if (session.common.json)
@@ -70,14 +71,14 @@ int tell_what_is_due(const Upkeep& upkeep, IStoreMaintenance* care, Timestamp be
 }
 
 /// Returns the store's rule, as in `purge-after=7d`, if it would keep events that have finished before that time.
-std::string rule_that_keeps(const Upkeep& upkeep, Timestamp before, IEventRepository& store) {
+std::string conflicting_retention_rule(const MaintenanceVerb& upkeep, Timestamp before, IEventRepository& store) {
   const std::string name = std::string{upkeep.verb} + "-after";
   const std::string age = read_removal_rules(store).value(name);
   const bool keeps = !age.empty() && store.now() - before < parse_duration(age).value_or(Duration::max());
   return keeps ? name + "=" + age : "";
 }
 
-int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& session) {
+int run(const MaintenanceVerb& upkeep, const UpkeepOptions& options, const Session& session) {
   if (options.older_than_given == !options.before.empty())
     throw ConfigError(std::string{"give the age of the events to "} + upkeep.verb +
                       " with either --older-than DURATION, such as 7d, or --before TIME");
@@ -86,17 +87,18 @@ int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& sessi
   const Timestamp before = resolve_time(text, repository->now());
   // A person who names an age means it, as when the disk is full. That overrides the rule of the moment, not a later
   // one.
-  const std::string overridden = rule_that_keeps(upkeep, before, *repository);
+  const std::string overridden = conflicting_retention_rule(upkeep, before, *repository);
   if (!overridden.empty())
     session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.done + " that the store's rule " +
                                          overridden + " would keep");
-  if (options.dry_run) return tell_what_is_due(upkeep, repository->care(), before, session);
+  if (options.dry_run) return print_dry_run_count(upkeep, repository->care(), before, session);
   std::optional<std::size_t> expired;
   if constexpr (kWithSubscriptions) expired = expire_deliveries(*repository);
   const bool progress = ::isatty(STDERR_FILENO) == 1 && !session.common.quiet;
   std::size_t total = 0;
   const auto step = [&] {
-    if (const std::string rule = rule_that_keeps(upkeep, before, *repository); !rule.empty() && rule != overridden)
+    if (const std::string rule = conflicting_retention_rule(upkeep, before, *repository);
+        !rule.empty() && rule != overridden)
       throw std::runtime_error("stopped with " + counted(total, "event") + " " + upkeep.done +
                                ", because the store's rule has changed to " + rule);
     return ((*repository).*upkeep.work)(before, options.batch);
@@ -115,7 +117,7 @@ int run(const Upkeep& upkeep, const UpkeepOptions& options, const Session& sessi
   return kDone;
 }
 
-Action define(CLI::App& app, Session& session, const Upkeep& upkeep, const char* examples) {
+Action define(CLI::App& app, Session& session, const MaintenanceVerb& upkeep, const char* examples) {
   const auto options = std::make_shared<UpkeepOptions>();
   CLI::Option* older_than =
       add_duration(app, "--older-than", options->older_than,

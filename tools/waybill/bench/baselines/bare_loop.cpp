@@ -1,3 +1,6 @@
+// A baseline for `waybill bench`. It inserts events into Waybill's own table, marks them as delivered and deletes them
+// with plain SQL and no relay, to show the rate that the database itself allows.
+
 #include "baselines/bare_loop.hpp"
 
 #include <future>

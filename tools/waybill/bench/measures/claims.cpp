@@ -1,4 +1,5 @@
-// Measures how long one claim takes beside many rows that it must not touch.
+// A benchmark of how long it takes to claim one batch of events, in a table with many other rows that the claim must
+// skip.
 
 #include <chrono>
 
@@ -21,7 +22,8 @@ struct ClaimTimes {
 };
 
 /// Claims are timed, settling them is not.
-void claim_ours(IEventRepository& repository, const ClaimRequest& request, std::size_t claims, ClaimTimes& times) {
+void time_waybill_claims(IEventRepository& repository, const ClaimRequest& request, std::size_t claims,
+                         ClaimTimes& times) {
   for (std::size_t i = 0; i < claims; ++i) {
     check_interrupt();
     const auto start = steady_clock::now();
@@ -39,7 +41,7 @@ void claim_ours(IEventRepository& repository, const ClaimRequest& request, std::
   }
 }
 
-void claim_naive(NaiveLoop& loop, std::size_t claims, ClaimTimes& times) {
+void time_baseline_claims(NaiveLoop& loop, std::size_t claims, ClaimTimes& times) {
   for (std::size_t i = 0; i < claims; ++i) {
     check_interrupt();
     const auto start = steady_clock::now();
@@ -63,8 +65,8 @@ void add_claim_line(Context& context, const OurStore& store, bool full_sync, std
     context.progress("claims: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
     ClaimTimes ours_round;
     ClaimTimes naive_round;
-    claim_ours(*repository, claim_request(kBatch), context.sizes.claims, ours_round);
-    claim_naive(loop, context.sizes.claims, naive_round);
+    time_waybill_claims(*repository, claim_request(kBatch), context.sizes.claims, ours_round);
+    time_baseline_claims(loop, context.sizes.claims, naive_round);
     ratios.push_back(median(naive_round.milliseconds) / median(ours_round.milliseconds));
     ours.milliseconds.insert(ours.milliseconds.end(), ours_round.milliseconds.begin(), ours_round.milliseconds.end());
     naive.milliseconds.insert(naive.milliseconds.end(), naive_round.milliseconds.begin(),
@@ -127,7 +129,7 @@ void build_ordered(Context& context, const std::filesystem::path& file) {
   append_all(*repository, batch);
 }
 
-ClaimTimes ordered_naive(Context& context) {
+ClaimTimes time_baseline_ordered_claims(Context& context) {
   context.progress("ordered claim: the hand-written loop");
   const std::filesystem::path file = context.workspace.fresh("ordered-naive");
   NaiveLoop::create(file);
@@ -139,13 +141,13 @@ ClaimTimes ordered_naive(Context& context) {
   ClaimTimes times;
   {
     NaiveLoop loop(file, {context.full_sync, true});
-    claim_naive(loop, 5, times);
+    time_baseline_claims(loop, 5, times);
   }
   remove_database(file);
   return times;
 }
 
-Measurement ordered_line(const ClaimTimes& ours, const ClaimTimes& naive) {
+Measurement ordered_claim_measurement(const ClaimTimes& ours, const ClaimTimes& naive) {
   const std::vector<double> after(ours.milliseconds.begin() + (ours.milliseconds.empty() ? 0 : 1),
                                   ours.milliseconds.end());
   const double first = ours.milliseconds.empty() ? 0 : ours.milliseconds.front();
@@ -183,9 +185,9 @@ void measure_ordered(Context& context) {
     ClaimRequest request = claim_request(kBatch);
     request.ordering = Ordering::aggregate;
     context.progress("ordered claim: ours");
-    claim_ours(*repository, request, 2 * (sizes.healthy + sizes.blocked * sizes.followers) / kBatch, ours);
+    time_waybill_claims(*repository, request, 2 * (sizes.healthy + sizes.blocked * sizes.followers) / kBatch, ours);
   }
-  context.add(ordered_line(ours, ordered_naive(context)));
+  context.add(ordered_claim_measurement(ours, time_baseline_ordered_claims(context)));
   measure_restart(context, "ordered", file);
   remove_database(file);
 }

@@ -23,13 +23,13 @@ constexpr std::size_t kFewCustomers = 30;
 constexpr std::size_t kPurgedAtOnce = 1000;
 
 /// Of each 20 customers that may be in trouble, two are slow, one hangs and one is gone.
-enum class Customer : std::uint8_t { well, slow, hanging, gone };
-Customer customer_in_trouble(std::size_t number) {
+enum class WebhookBehavior : std::uint8_t { well, slow, hanging, gone };
+WebhookBehavior customer_in_trouble(std::size_t number) {
   const std::size_t place = number % 20;
-  return place == 7        ? Customer::gone
-         : place == 11     ? Customer::hanging
-         : place % 10 == 3 ? Customer::slow
-                           : Customer::well;
+  return place == 7        ? WebhookBehavior::gone
+         : place == 11     ? WebhookBehavior::hanging
+         : place % 10 == 3 ? WebhookBehavior::slow
+                           : WebhookBehavior::well;
 }
 
 std::string customer_name(std::size_t number) { return "customer-" + std::to_string(number); }
@@ -39,10 +39,10 @@ std::string with_replaced(std::string text, const std::string& from, const std::
 }
 
 /// A store with the preset, whose subscriptions are those of the manual's recipe, and the webhooks that they name.
-class Customers {
+class CustomerFixture {
  public:
-  Customers(Context& context, std::size_t count, bool has_trouble, Duration max_age)
-      : context_(context), count_(count), has_trouble_(has_trouble) {
+  CustomerFixture(Context& context, std::size_t count, bool has_trouble, Duration max_age)
+      : context_(context), customer_count_(count), has_trouble_(has_trouble) {
     context.store.create_with_preset(file_);
     store_ = context.store.open(file_);
     const MemberMatch tenant = MemberMatch::parse("headers.tenant=" + customer_name(0));
@@ -58,18 +58,18 @@ class Customers {
       }
     });
   }
-  ~Customers() {
+  ~CustomerFixture() {
     store_.reset();
     context_.store.remove(file_);
   }
-  Customers(const Customers&) = delete;
-  Customers& operator=(const Customers&) = delete;
+  CustomerFixture(const CustomerFixture&) = delete;
+  CustomerFixture& operator=(const CustomerFixture&) = delete;
 
   [[nodiscard]] const std::filesystem::path& file() const { return file_; }
   [[nodiscard]] std::string store_url() const { return context_.store.url_of(file_); }
   [[nodiscard]] IEventRepository& store() const { return *store_; }
   [[nodiscard]] const Arrivals& arrivals() const { return *arrivals_; }
-  [[nodiscard]] Customer customer_of(std::size_t event) const { return kind_of(receiver_of(event)); }
+  [[nodiscard]] WebhookBehavior customer_of(std::size_t event) const { return behavior_of(receiver_of(event)); }
 
   /// Appends the next events in one transaction. Each has an aggregate of its own.
   void append(std::size_t count) {
@@ -94,22 +94,24 @@ class Customers {
 
  private:
   /// The factor is a prime, so each customer has its turn, and neighbours do not follow each other.
-  [[nodiscard]] std::size_t receiver_of(std::size_t event) const { return event * 7919 % count_; }
-  [[nodiscard]] Customer kind_of(std::size_t customer) const {
-    return has_trouble_ ? customer_in_trouble(customer) : Customer::well;
+  [[nodiscard]] std::size_t receiver_of(std::size_t event) const { return event * 7919 % customer_count_; }
+  [[nodiscard]] WebhookBehavior behavior_of(std::size_t customer) const {
+    return has_trouble_ ? customer_in_trouble(customer) : WebhookBehavior::well;
   }
   [[nodiscard]] std::string url_of(std::size_t customer) const {
-    const Customer kind = kind_of(customer);
-    const char* const path = kind == Customer::slow ? "/slow/" : kind == Customer::hanging ? "/hang/" : "/well/";
-    return (kind == Customer::gone ? closed_.url(path) : webhooks_.url(path)) + customer_name(customer);
+    const WebhookBehavior kind = behavior_of(customer);
+    const char* const path = kind == WebhookBehavior::slow      ? "/slow/"
+                             : kind == WebhookBehavior::hanging ? "/hang/"
+                                                                : "/well/";
+    return (kind == WebhookBehavior::gone ? closed_port_.url(path) : webhooks_.url(path)) + customer_name(customer);
   }
 
   Context& context_;
-  std::size_t count_;
+  std::size_t customer_count_;
   bool has_trouble_;
   Shared<Arrivals> arrivals_;
   LoopbackServer webhooks_{"the webhooks", [this](const std::string& port) { serve_webhooks(port, *arrivals_); }};
-  ClosedPort closed_;
+  ClosedPort closed_port_;
   std::filesystem::path file_{context_.workspace.fresh("customers")};
   std::unique_ptr<IEventRepository> store_;
   Samples samples_;
@@ -139,7 +141,7 @@ struct CustomerCosts {
 
 /// Delivers and purges a backlog. The relay's start is part of the cost.
 void deliver_backlog(Context& context, std::size_t count, std::size_t events, CustomerCosts& costs) {
-  Customers customers(context, count, false, std::chrono::days{7});
+  CustomerFixture customers(context, count, false, std::chrono::days{7});
   for (std::size_t done = 0; done < events; done += kPurgedAtOnce) customers.append(kPurgedAtOnce);
   Url url = Url::parse(customers.store_url());
   const bool is_postgres = context.store.server()->scheme() == "postgres";
@@ -180,12 +182,13 @@ void deliver_backlog(Context& context, std::size_t count, std::size_t events, Cu
 }
 
 /// `written` has the monotonic_ns() of each event's write. The first event only showed that the relay runs.
-Measurement report_delays(const Customers& customers, const std::vector<std::int64_t>& written, std::size_t purged) {
+Measurement report_delays(const CustomerFixture& customers, const std::vector<std::int64_t>& written,
+                          std::size_t purged) {
   std::vector<double> delays;
   std::size_t missing = 0;
   std::set<std::int64_t> bad_seconds;
   for (std::size_t event = 1; event < written.size(); ++event) {
-    if (customers.customer_of(event) != Customer::well) continue;
+    if (customers.customer_of(event) != WebhookBehavior::well) continue;
     const std::int64_t arrived = customers.arrivals().times.at(event);
     missing += arrived == 0 ? 1 : 0;
     delays.push_back(static_cast<double>((arrived == 0 ? monotonic_ns() : arrived) - written[event]) / 1e6);
@@ -213,7 +216,7 @@ Measurement report_delays(const Customers& customers, const std::vector<std::int
 Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono::seconds length) {
   constexpr std::chrono::milliseconds kBetweenWrites{20};
   constexpr std::size_t kWrittenAtOnce = 4;
-  Customers customers(context, count, true, length / 6);
+  CustomerFixture customers(context, count, true, length / 6);
   std::vector<std::unique_ptr<Child>> relays;
   relays.push_back(customers.start_relay(customers.store_url()));
   std::vector<std::int64_t> written{monotonic_ns()};

@@ -26,7 +26,7 @@ FROM n
 )sql";
 
 /// SQL for publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason, version.
-const char* state_of(RowKind kind) {
+const char* status_columns_sql(RowKind kind) {
   switch (kind) {
     case RowKind::finished:
       return "2, 0, NULL, ?3 + x, ?3 + x, NULL, 1";
@@ -50,18 +50,18 @@ std::string insert_sql(RowKind kind) {
   const bool blocked = kind == RowKind::followers || kind == RowKind::heads;
   const char* aggregate =
       blocked ? "printf('blocked-%d', x % ?4)" : "printf('order-%d', x * 2654435761 % 4294967296 % 100000)";
-  return replaced(replaced(kFillTable, "%AGGREGATE%", aggregate), "%STATE%", state_of(kind));
+  return replaced(replaced(kFillTable, "%AGGREGATE%", aggregate), "%STATE%", status_columns_sql(kind));
 }
 
 /// Returns the filler that makes a payload exactly kPayloadBytes long.
-std::string filler() {
+std::string payload_padding() {
   const std::size_t fixed = Samples(kFirstSample).one().event_payload.find("\"note\":\"") + 8;
   return std::string(kPayloadBytes - 2 - fixed, 'n');
 }
 
 void insert_rows(sqlite3* database, const Rows& rows) {
   const Statement insert = prepare(database, insert_sql(rows.kind));
-  const std::string note = filler();
+  const std::string note = payload_padding();
   bind(insert.get(), 1, static_cast<std::int64_t>(rows.first));
   bind(insert.get(), 2, static_cast<std::int64_t>(rows.first + rows.count - 1));
   bind(insert.get(), 3, now_microseconds() - Duration{rows.age}.count());
@@ -72,7 +72,7 @@ void insert_rows(sqlite3* database, const Rows& rows) {
   require(database, code == SQLITE_DONE);
 }
 
-void add_everywhere(Context& context, const Rows& rows, const std::string& what) {
+void fill_all_history_files(Context& context, const Rows& rows, const std::string& what) {
   context.progress("writing " + std::to_string(rows.count) + " " + what + " rows");
   fill(context.history->ours, rows);
   fill(context.history->naive, rows);
@@ -104,16 +104,16 @@ const History& history_of(Context& context, bool with_unfinished) {
     History files{context.new_store("history-ours"), context.workspace.fresh("history-naive")};
     NaiveLoop::create(files.naive);
     context.history = files;
-    add_everywhere(context, {RowKind::finished, number, sizes.finished}, "finished");
+    fill_all_history_files(context, {RowKind::finished, number, sizes.finished}, "finished");
   }
   number += sizes.finished;
   if (with_unfinished && !context.history->with_unfinished) {
     context.workspace.require_room(2 * kBytesPerRow * sizes.pending);
-    add_everywhere(context, {RowKind::dead, number, sizes.dead}, "dead");
+    fill_all_history_files(context, {RowKind::dead, number, sizes.dead}, "dead");
     number += sizes.dead;
-    add_everywhere(context, {RowKind::future, number, sizes.future}, "future");
+    fill_all_history_files(context, {RowKind::future, number, sizes.future}, "future");
     number += sizes.future;
-    add_everywhere(context, {RowKind::pending, number, sizes.pending}, "pending");
+    fill_all_history_files(context, {RowKind::pending, number, sizes.pending}, "pending");
     context.history->with_unfinished = true;
   }
   return *context.history;

@@ -18,7 +18,7 @@ using std::chrono::steady_clock;
 constexpr std::size_t kConnections = 32;
 
 /// Sends each event in a request of its own, and returns the events per second.
-double singly(Context& context, const LoopbackServer& server, std::size_t count) {
+double rate_of_single_requests(Context& context, const LoopbackServer& server, std::size_t count) {
   std::vector<std::string> requests;
   for (const Event& event : context.samples.claimed(count)) {
     const std::string body = to_cloudevent(event);
@@ -33,7 +33,7 @@ double singly(Context& context, const LoopbackServer& server, std::size_t count)
 }
 
 /// Sends batches through `senders` HTTP transports with keep-alive, and returns the events per second.
-double in_batches(Context& context, const LoopbackServer& server, std::size_t senders, std::size_t count) {
+double rate_of_batch_requests(Context& context, const LoopbackServer& server, std::size_t senders, std::size_t count) {
   HttpOptions options;
   options.target = Url::parse(server.url("/api/v1/events"));
   options.mode = HttpMode::batch;
@@ -72,8 +72,8 @@ void measure_ingest(Context& context) {
     for (unsigned round = 0; round < context.rounds; ++round) {
       context.progress("ingest: round " + std::to_string(round + 1));
       check_interrupt();
-      single.push_back(singly(context, server, count));
-      batched.push_back(in_batches(context, server, kConnections, count));
+      single.push_back(rate_of_single_requests(context, server, count));
+      batched.push_back(rate_of_batch_requests(context, server, kConnections, count));
       appended.push_back(through_appender(context, own, kConnections, count));
     }
   }

@@ -1,5 +1,5 @@
 #pragma once
-// The measures of `waybill bench`. Each adds its lines to the report.
+// Declares the individual benchmarks ("measures") of `waybill bench`. Each runs and adds its results to the report.
 
 #include "context.hpp"
 #include "interrupt.hpp"

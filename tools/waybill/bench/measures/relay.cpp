@@ -22,7 +22,7 @@ std::uint64_t lines_in(const std::filesystem::path& file) {
 }
 
 /// Returns the events per second of claiming and settling without any delivery.
-double own_rate(Context& context, const std::filesystem::path& file, std::uint64_t events) {
+double rate_without_delivery(Context& context, const std::filesystem::path& file, std::uint64_t events) {
   context.progress("relay: the store's own claim and settle rate");
   OurLoop loop(context.store.open(file));
   const auto start = std::chrono::steady_clock::now();
@@ -62,10 +62,10 @@ void measure_relay(Context& context) {
   copy_database(file, own);
   // The baseline is measured before and after, because the disk's speed drifts.
   const IoCounters unwritten = io_counters();
-  const double before = own_rate(context, own, events / 4);
+  const double before = rate_without_delivery(context, own, events / 4);
   const std::uint64_t written = io_counters().wchar - unwritten.wchar;
   const ProgramRun run = drain(context, file, events);
-  const double after = own_rate(context, own, events / 4);
+  const double after = rate_without_delivery(context, own, events / 4);
   remove_database(file);
   remove_database(own);
 

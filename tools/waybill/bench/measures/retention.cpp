@@ -22,11 +22,11 @@ constexpr Duration kBetweenPasses = std::chrono::hours{24 / kPassesADay};
 /// The clock keeps running between its jumps, because the janitor times its steps.
 class MonthClock final : public IClock {
  public:
-  [[nodiscard]] Timestamp now() const override { return SystemClock{}.now() + passes_.load() * kBetweenPasses; }
-  void advance() { ++passes_; }
+  [[nodiscard]] Timestamp now() const override { return SystemClock{}.now() + elapsed_passes_.load() * kBetweenPasses; }
+  void advance() { ++elapsed_passes_; }
 
  private:
-  std::atomic<int> passes_{0};
+  std::atomic<int> elapsed_passes_{0};
 };
 
 void write_and_deliver(OurLoop& loop, Samples& samples, std::size_t events) {
@@ -40,7 +40,8 @@ void write_and_deliver(OurLoop& loop, Samples& samples, std::size_t events) {
 }
 
 /// Takes the write lock every millisecond of a pass and writes nothing, so that all of its time is waiting.
-void pass_beside_a_writer(RetentionCleaner& janitor, IEventRepository& writer, std::vector<double>& waits_ms) {
+void time_lock_waits_during_cleanup(RetentionCleaner& janitor, IEventRepository& writer,
+                                    std::vector<double>& waits_ms) {
   auto pass = std::async(std::launch::async, [&] { return janitor.pass(); });
   do {
     const auto begun = std::chrono::steady_clock::now();
@@ -93,7 +94,7 @@ void measure_retention(Context& context) {
     for (std::size_t pass = 0; pass < kPassesADay; ++pass) {
       write_and_deliver(loop, context.samples, a_day / kPassesADay);
       clock->advance();
-      pass_beside_a_writer(janitor, loop.repository(), waits_ms);
+      time_lock_waits_during_cleanup(janitor, loop.repository(), waits_ms);
     }
     megabytes.push_back(static_cast<double>(std::filesystem::file_size(file)) / 1e6);
   }

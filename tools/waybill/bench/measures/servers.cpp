@@ -53,7 +53,7 @@ std::size_t settle_all(IEventRepository& repository, const ClaimRequest& request
   }
 }
 
-ClaimRequest owned_by(const std::string& owner) {
+ClaimRequest claim_request_for_owner(const std::string& owner) {
   ClaimRequest request = claim_request(kBatch);
   request.owner = owner;
   return request;
@@ -65,28 +65,29 @@ double drain_rate(Context& context, std::size_t relays, std::uint64_t backlog) {
   std::vector<std::unique_ptr<IEventRepository>> repositories;
   for (std::size_t i = 0; i < relays; ++i) repositories.push_back(database.open());
   std::atomic<std::size_t> events{0};
-  const double seconds = seconds_in_threads(
-      relays, [&](std::size_t i) { events += settle_all(*repositories[i], owned_by("relay-" + std::to_string(i))); });
+  const double seconds = seconds_in_threads(relays, [&](std::size_t i) {
+    events += settle_all(*repositories[i], claim_request_for_owner("relay-" + std::to_string(i)));
+  });
   return static_cast<double>(events) / seconds;
 }
 
 /// A destination that spends `each` on every event, and records when it finished the last one.
 class SlowReceiver final : public ITransport {
  public:
-  SlowReceiver(Duration each, std::atomic<std::int64_t>& last) : each_(each), last_(last) {}
+  SlowReceiver(Duration each, std::atomic<std::int64_t>& last) : delay_per_event_(each), last_delivery_ns_(last) {}
   std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
-    std::this_thread::sleep_for(each_ * events.size());
-    last_ = monotonic_ns();
+    std::this_thread::sleep_for(delay_per_event_ * events.size());
+    last_delivery_ns_ = monotonic_ns();
     return {events.size(), Outcome::delivered()};
   }
 
  private:
-  Duration each_;
-  std::atomic<std::int64_t>& last_;
+  Duration delay_per_event_;
+  std::atomic<std::int64_t>& last_delivery_ns_;
 };
 
 /// Times the relays from their start, so the result includes the time that they take to share out the partitions.
-double shared_rate(Context& context, std::size_t relays, Duration each, std::uint64_t backlog) {
+double rate_with_shared_partitions(Context& context, std::size_t relays, Duration each, std::uint64_t backlog) {
   const ScratchDatabase database(context, "partitions");
   database.append(backlog);
   std::atomic<std::int64_t> last{0};
@@ -94,7 +95,7 @@ double shared_rate(Context& context, std::size_t relays, Duration each, std::uin
   const std::int64_t start = monotonic_ns();
   for (std::size_t at = 0; at < relays; ++at) {
     RunnerOptions options;
-    options.relay.claim = owned_by("relay-" + std::to_string(at));
+    options.relay.claim = claim_request_for_owner("relay-" + std::to_string(at));
     if (relays > 1) options.partition_group = "bench";
     runs.push_back(std::async(std::launch::async, [&, options] {
       return run_to_the_end(context.store, database.file(), std::make_unique<SlowReceiver>(each, last), options);
@@ -113,8 +114,8 @@ void compare_partitions(Context& context, Duration each, std::uint64_t backlog, 
   const bool is_slow = each > Duration{0};
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("partitions: round " + std::to_string(round + 1));
-    one.push_back(shared_rate(context, 1, each, backlog));
-    four.push_back(shared_rate(context, 4, each, is_slow ? 8 * backlog : backlog));
+    one.push_back(rate_with_shared_partitions(context, 1, each, backlog));
+    four.push_back(rate_with_shared_partitions(context, 4, each, is_slow ? 8 * backlog : backlog));
   }
   const std::string title = "4 relays with partitions, " + (is_slow ? format_duration(each) : "no time") + " an event";
   context.add(compare_rates("partitions", title, four, one, "one relay", at_least(goal), "against one relay"));
@@ -199,7 +200,7 @@ void measure_server_ordered(Context& context) {
   database.fill({1, sizes.blocked, blocked, "3, 5"});
   database.fill({1 + sizes.blocked, followers, blocked, "0, 0"});
   database.fill({1 + sizes.blocked + followers, sizes.healthy, "CONCAT('order-', n % 10000)", "0, 0"});
-  ClaimRequest request = owned_by("relay");
+  ClaimRequest request = claim_request_for_owner("relay");
   request.ordering = Ordering::aggregate;
   context.progress("ordered drain");
   const auto repository = database.open();
@@ -240,7 +241,7 @@ void count_deadlocks(Context& context, bool partitions) {
   for (std::size_t relay = 0; relay < relays; ++relay)
     workers.push_back(
         repeat_until(end, [&settled, &store = *stores[4 + relay], relay, partitions, turn = 0U]() mutable {
-          ClaimRequest request = owned_by("relay-" + std::to_string(relay));
+          ClaimRequest request = claim_request_for_owner("relay-" + std::to_string(relay));
           if (partitions) request.partitions.bits = std::uint64_t{0xFFFF} << (16 * relay);
           const ClaimResult claimed = store.claim(request);
           std::vector<Settlement> outcomes = delivered(claimed.events);

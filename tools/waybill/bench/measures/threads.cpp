@@ -14,8 +14,8 @@ constexpr std::size_t kProducers = 8;
 
 using AppendOne = std::function<void(NewEvent)>;
 /// Returns the events per second of threads that append one event at a time, each with the result of `connect`.
-double rate_of(std::size_t producers, const std::vector<NewEvent>& events,
-               const std::function<AppendOne(std::size_t)>& connect) {
+double concurrent_append_rate(std::size_t producers, const std::vector<NewEvent>& events,
+                              const std::function<AppendOne(std::size_t)>& connect) {
   std::vector<AppendOne> ways;
   for (std::size_t i = 0; i < producers; ++i) ways.push_back(connect(i));
   const double seconds = seconds_in_threads(producers, [&](std::size_t producer) {
@@ -25,15 +25,15 @@ double rate_of(std::size_t producers, const std::vector<NewEvent>& events,
   return static_cast<double>(events.size()) / seconds;
 }
 
-double one_producer(Context& context, const std::filesystem::path& file, std::size_t count) {
+double rate_with_one_producer(Context& context, const std::filesystem::path& file, std::size_t count) {
   const std::shared_ptr<IEventRepository> repository = context.store.open(file);
-  return rate_of(1, context.samples.many(count), [&](std::size_t) -> AppendOne {
+  return concurrent_append_rate(1, context.samples.many(count), [&](std::size_t) -> AppendOne {
     return [repository](NewEvent event) { static_cast<void>(repository->append({&event, 1})); };
   });
 }
 
-double own_connections(Context& context, const std::filesystem::path& file, std::size_t count) {
-  return rate_of(kProducers, context.samples.many(count), [&](std::size_t) -> AppendOne {
+double rate_with_connection_per_producer(Context& context, const std::filesystem::path& file, std::size_t count) {
+  return concurrent_append_rate(kProducers, context.samples.many(count), [&](std::size_t) -> AppendOne {
     const std::shared_ptr<IEventRepository> repository = context.store.open(file);
     return [repository](NewEvent event) {
       for (;;) {
@@ -52,7 +52,7 @@ double own_connections(Context& context, const std::filesystem::path& file, std:
 
 double through_appender(Context& context, const std::filesystem::path& file, std::size_t producers, std::size_t count) {
   Appender appender(context.store.open(file));
-  return rate_of(producers, context.samples.many(count), [&](std::size_t) -> AppendOne {
+  return concurrent_append_rate(producers, context.samples.many(count), [&](std::size_t) -> AppendOne {
     return [&appender](NewEvent event) { static_cast<void>(appender.append(std::move(event))); };
   });
 }
@@ -66,10 +66,10 @@ void measure_group_commit(Context& context) {
   const std::filesystem::path file = context.new_store("group");
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("group commit: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
-    single.push_back(one_producer(context, file, count / 4));
+    single.push_back(rate_with_one_producer(context, file, count / 4));
     group.push_back(through_appender(context, file, kProducers, count));
     queued.push_back(through_appender(context, file, 1, count / 4));
-    if (context.store.is_sqlite()) own.push_back(own_connections(context, file, count / 4));
+    if (context.store.is_sqlite()) own.push_back(rate_with_connection_per_producer(context, file, count / 4));
   }
   context.store.remove(file);
   const std::optional<Goal> goal = context.store.is_sqlite() ? std::optional(at_least(3)) : std::nullopt;

@@ -30,7 +30,7 @@ Comparison batched(const char* name, const char* title, std::size_t events, std:
 
 void report(Context& context, const Comparison& comparison, std::optional<double> goal) {
   const std::vector<Round> rounds = run_rounds(context, comparison);
-  Measurement& line = context.add(line_of(comparison, rounds));
+  Measurement& line = context.add(measurement_of_rounds(comparison, rounds));
   if (goal && line.ratio) line.goal = at_least(*goal);
   context.compared[comparison.name] = rounds;
 }

@@ -47,25 +47,26 @@ class TroubledReceiver {
     const std::lock_guard lock(mutex_);
     const auto now = std::chrono::steady_clock::now();
     if (is_down_)
-      for (auto& [other, since] : awaited_) since = now;
+      for (auto& [other, since] : awaited_events_) since = now;
     is_down_ = trouble_.has_outage && number >= events_ / 4 && number < events_ * 3 / 4;
-    if (trouble_.has_outage ? is_down_ : !stalls(number)) awaited_[number] = now;
+    if (trouble_.has_outage ? is_down_ : !stalls(number)) awaited_events_[number] = now;
   }
 
   /// Waits for the measured events. Returns how long each has waited for the request that succeeded.
   [[nodiscard]] std::vector<double> await_delays_ms() {
     for (const auto end = std::chrono::steady_clock::now() + kChildTimeout;; pause_for(kUsualAnswer)) {
       const std::lock_guard lock(mutex_);
-      if (awaited_.empty()) return delays_ms_;
+      if (awaited_events_.empty()) return delays_ms_;
       if (std::chrono::steady_clock::now() > end)
-        throw std::runtime_error(std::to_string(awaited_.size()) + " events have not arrived: " + trouble_.title);
+        throw std::runtime_error(std::to_string(awaited_events_.size()) +
+                                 " events have not arrived: " + trouble_.title);
     }
   }
 
   void end_stalls() {
     const std::lock_guard lock(mutex_);
     has_ended_ = true;
-    ended_.notify_all();
+    stalls_ended_.notify_all();
   }
 
  private:
@@ -77,27 +78,27 @@ class TroubledReceiver {
     const std::uint64_t number = number_of(std::string(request.header("ce-id")));
     std::unique_lock lock(mutex_);
     const bool fails = is_down_ || std::bernoulli_distribution(trouble_.failing_share)(random_);
-    if (const auto event = awaited_.find(number); !fails && event != awaited_.end()) {
+    if (const auto event = awaited_events_.find(number); !fails && event != awaited_events_.end()) {
       delays_ms_.push_back(1e3 * seconds_since(event->second));
-      awaited_.erase(event);
+      awaited_events_.erase(event);
     }
-    ended_.wait_for(lock, stalls(number) ? trouble_.stall : kUsualAnswer, [this] { return has_ended_; });
+    stalls_ended_.wait_for(lock, stalls(number) ? trouble_.stall : kUsualAnswer, [this] { return has_ended_; });
     return {fails ? 500U : 200U, ""};
   }
 
   const Trouble trouble_;
   const std::size_t events_;
   std::mutex mutex_;
-  std::condition_variable ended_;
+  std::condition_variable stalls_ended_;
   bool has_ended_{false};
   bool is_down_{false};
   std::mt19937 random_{std::random_device{}()};
-  std::map<std::uint64_t, std::chrono::steady_clock::time_point> awaited_;
+  std::map<std::uint64_t, std::chrono::steady_clock::time_point> awaited_events_;
   std::vector<double> delays_ms_;
   server::HttpServer server_{{}, [this](const server::HttpRequest& request) { return answer(request); }, {}};
 };
 
-std::vector<double> delays_beside(const Trouble& trouble, const Store& store, std::size_t events) {
+std::vector<double> delays_during_trouble(const Trouble& trouble, const Store& store, std::size_t events) {
   TroubledReceiver receiver(trouble, events);
   RelayService relay({.stores = {{store, {{.url = receiver.url()}}}}}, builtin_connectors());
   relay.start();
@@ -131,7 +132,7 @@ void measure_trouble(Context& context) {
     // The relays wait most of the time, so they can run side by side.
     (void)seconds_in_threads(kTroubles.size(), [&](std::size_t at) {
       const std::vector<double> more =
-          delays_beside(kTroubles[at], open_store(context.store.url_of(files[at])), context.sizes.wakeups);
+          delays_during_trouble(kTroubles[at], open_store(context.store.url_of(files[at])), context.sizes.wakeups);
       delays[at].insert(delays[at].end(), more.begin(), more.end());
     });
     for (const std::filesystem::path& file : files) context.store.remove(file);

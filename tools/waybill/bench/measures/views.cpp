@@ -24,13 +24,13 @@ constexpr unsigned kTurnsOfView = 10;  // In each round, since a view takes mill
 constexpr int kCheckIsCritical = 2;
 
 /// A store with one ordered route, which has the most to explain, and nothing but pending events.
-struct Watched {
+struct BacklogStore {
   File file;
   std::string url;
   std::string last_event;
 };
 
-double seconds_of_command(const Context& context, const Watched& backlog, std::vector<std::string> words,
+double seconds_of_command(const Context& context, const BacklogStore& backlog, std::vector<std::string> words,
                           int worst_status = 0) {
   const File errors = context.workspace.folder() / "views-errors";
   words.insert(words.begin(), context.program());
@@ -41,11 +41,11 @@ double seconds_of_command(const Context& context, const Watched& backlog, std::v
   return run.seconds;
 }
 
-Watched make_backlog(Context& context, std::uint64_t rows) {
+BacklogStore make_backlog(Context& context, std::uint64_t rows) {
   constexpr std::uint64_t kBytesPerRow = 700;
   context.progress("views: writing " + std::to_string(rows) + " pending rows");
   const File file = context.new_store("views");
-  Watched backlog{file, context.store.url_of(file), {}};
+  BacklogStore backlog{file, context.store.url_of(file), {}};
   (void)seconds_of_command(context, backlog, {"relay", "--to", "stdout:", "--order", "aggregate", "--drain"});
   if (const Server* server = context.store.server()) {
     // Aggregates in the order of their index are written fastest.
@@ -74,7 +74,7 @@ double seconds_of_page(const LoopbackServer& server, const std::string& path) {
 }
 
 /// Returns a server that has finished its first count. Until then it refuses the first page.
-std::unique_ptr<LoopbackServer> counted_server(const Context& context, const Watched& backlog) {
+std::unique_ptr<LoopbackServer> server_after_first_count(const Context& context, const BacklogStore& backlog) {
   const std::string program = context.program();
   auto server = std::make_unique<LoopbackServer>("waybill serve", [&](const std::string& port) {
     ::execl(program.c_str(), "waybill", "serve", "--quiet", "--upkeep-every", "never", "--store", backlog.url.c_str(),
@@ -118,15 +118,15 @@ void compare_sizes(Context& context, const std::string& title, const std::array<
   compare_in_turns(context, std::move(line), kTurnsOfView * context.rounds, large_and_small);
 }
 
-void compare_pages(Context& context, const Watched& large, const Watched& small, const std::string& size) {
-  const auto of_large = counted_server(context, large);
-  const auto of_small = counted_server(context, small);
+void compare_pages(Context& context, const BacklogStore& large, const BacklogStore& small, const std::string& size) {
+  const auto of_large = server_after_first_count(context, large);
+  const auto of_small = server_after_first_count(context, small);
   for (const std::string path : {"/api/v1/stats", "/metrics"})
     compare_sizes(context, std::string("GET ").append(path).append(size),
                   {[&] { return seconds_of_page(*of_large, path); }, [&] { return seconds_of_page(*of_small, path); }});
 }
 
-void compare_check(Context& context, const Watched& large, const std::string& size) {
+void compare_check(Context& context, const BacklogStore& large, const std::string& size) {
   const Timer check = [&] { return seconds_of_command(context, large, {"check"}, kCheckIsCritical); };
   for (const auto& [counted, where] :
        {std::pair{"table", ""}, std::pair{"backlog", " WHERE publish_status = 0 AND deleted = 0"}}) {
@@ -144,10 +144,10 @@ void compare_check(Context& context, const Watched& large, const std::string& si
 void measure_views(Context& context) {
   const std::uint64_t rows = context.options.quick ? 40'000 : 4'000'000;
   const std::string size = context.options.quick ? ", 40,000 pending" : ", 4,000,000 pending";
-  const Watched small = make_backlog(context, kSmallBacklog);
-  const Watched large = make_backlog(context, rows);
-  const auto who = [&](const Watched& one) { return seconds_of_command(context, one, {"who"}); };
-  const auto show = [&](const Watched& one) { return seconds_of_command(context, one, {"show", one.last_event}); };
+  const BacklogStore small = make_backlog(context, kSmallBacklog);
+  const BacklogStore large = make_backlog(context, rows);
+  const auto who = [&](const BacklogStore& one) { return seconds_of_command(context, one, {"who"}); };
+  const auto show = [&](const BacklogStore& one) { return seconds_of_command(context, one, {"show", one.last_event}); };
   compare_pages(context, large, small, size);
   compare_sizes(context, "waybill who" + size, {[&] { return who(large); }, [&] { return who(small); }});
   compare_sizes(context, "waybill show" + size, {[&] { return show(large); }, [&] { return show(small); }});

@@ -21,14 +21,14 @@ namespace {
 class SyncCounter {
  public:
   SyncCounter() {
-    counting_.zName = "waybill-bench";
-    counting_.xOpen = open;
-    sqlite3_vfs_register(&counting_, 1);
+    counting_vfs_.zName = "waybill-bench";
+    counting_vfs_.xOpen = open;
+    sqlite3_vfs_register(&counting_vfs_, 1);
     running() = this;
   }
   ~SyncCounter() {
-    sqlite3_vfs_unregister(&counting_);
-    sqlite3_vfs_register(system_, 1);
+    sqlite3_vfs_unregister(&counting_vfs_);
+    sqlite3_vfs_register(default_vfs_, 1);
     running() = nullptr;
   }
   SyncCounter(const SyncCounter&) = delete;
@@ -43,7 +43,7 @@ class SyncCounter {
   }
   static int open(sqlite3_vfs* /*vfs*/, const char* name, sqlite3_file* file, int flags, int* got) {
     SyncCounter& self = *running();
-    const int code = self.system_->xOpen(self.system_, name, file, flags, got);
+    const int code = self.default_vfs_->xOpen(self.default_vfs_, name, file, flags, got);
     if (code != SQLITE_OK) return code;
     sqlite3_io_methods& methods = self.methods_.try_emplace(file->pMethods, *file->pMethods).first->second;
     self.system_sync_ = file->pMethods->xSync;  // The function is the same for every kind of file.
@@ -55,22 +55,22 @@ class SyncCounter {
     return code;
   }
 
-  sqlite3_vfs* system_{sqlite3_vfs_find(nullptr)};
-  sqlite3_vfs counting_{*system_};
+  sqlite3_vfs* default_vfs_{sqlite3_vfs_find(nullptr)};
+  sqlite3_vfs counting_vfs_{*default_vfs_};
   std::map<const sqlite3_io_methods*, sqlite3_io_methods> methods_;
   int (*system_sync_)(sqlite3_file*, int){nullptr};
   std::uint64_t syncs_{0};
 };
 
 /// The cost of one event.
-struct Wear {
+struct DiskCostPerEvent {
   double written{0};
   double to_disk{0};
   double syncs{0};
 };
 
 /// Appends, claims and settles each batch before the next, and counts from the opening to the last checkpoint.
-Wear wear_of(const std::function<std::unique_ptr<Loop>()>& open, std::size_t batches, std::size_t batch) {
+DiskCostPerEvent wear_of(const std::function<std::unique_ptr<Loop>()>& open, std::size_t batches, std::size_t batch) {
   SyncCounter counter;
   const IoCounters before = io_counters();
   Samples samples;
@@ -93,21 +93,23 @@ void compare_wear(Context& context, const OurStore& store, std::size_t batches, 
   store.create(files.ours);
   NaiveLoop::create(files.naive);
   const NaiveOptions options{context.full_sync, false};
-  const Wear ours = wear_of([&] { return std::make_unique<OurLoop>(store.open(files.ours)); }, batches, batch);
-  const Wear naive = wear_of([&] { return std::make_unique<NaiveLoop>(files.naive, options); }, batches, batch);
+  const DiskCostPerEvent ours =
+      wear_of([&] { return std::make_unique<OurLoop>(store.open(files.ours)); }, batches, batch);
+  const DiskCostPerEvent naive =
+      wear_of([&] { return std::make_unique<NaiveLoop>(files.naive, options); }, batches, batch);
   remove_database(files.ours);
   remove_database(files.naive);
-  const auto add = [&](const std::string& what, const char* unit, double Wear::*figure) -> Measurement& {
+  const auto add = [&](const std::string& what, const char* unit, double DiskCostPerEvent::*figure) -> Measurement& {
     const std::string title = what + ", whole life, batch " + std::to_string(batch) + mode;
     Measurement& line = context.add({"wear", title, unit, ours.*figure});
     line.compare_cost(naive.*figure, "naive");
     return line;
   };
-  Measurement& written = add("bytes written", "B/event", &Wear::written);
+  Measurement& written = add("bytes written", "B/event", &DiskCostPerEvent::written);
   written.goal = goal;
   written.note = "profile=" + *store.url().option("profile");
-  add("bytes to disk", "B/event", &Wear::to_disk);
-  add("syncs", "syncs/event", &Wear::syncs);
+  add("bytes to disk", "B/event", &DiskCostPerEvent::to_disk);
+  add("syncs", "syncs/event", &DiskCostPerEvent::syncs);
 }
 
 }  // namespace

@@ -30,14 +30,14 @@ class MeteredTransport final : public ITransport {
   }
   [[nodiscard]] ISender* window_sender() override {
     if (ISender* inner = sender_ ? nullptr : inner_->window_sender())
-      sender_ = std::make_unique<Sender>(*inner, meter_);
+      sender_ = std::make_unique<MeteredSender>(*inner, meter_);
     return sender_.get();
   }
 
  private:
-  class Sender final : public ForwardingSender {
+  class MeteredSender final : public ForwardingSender {
    public:
-    Sender(ISender& inner, TcpMeter& meter) : ForwardingSender(inner), meter_(meter) {}
+    MeteredSender(ISender& inner, TcpMeter& meter) : ForwardingSender(inner), meter_(meter) {}
     void advance(IWindow& window, Duration wait) override {
       ForwardingSender::advance(window, wait);
       meter_.sample();
@@ -49,7 +49,7 @@ class MeteredTransport final : public ITransport {
 
   std::unique_ptr<ITransport> inner_;
   TcpMeter& meter_;
-  std::unique_ptr<Sender> sender_;
+  std::unique_ptr<MeteredSender> sender_;
 };
 
 /// One a second, like {"c":21.5}. Values and microseconds are random, as regular ones would flatter compression.
