@@ -1,3 +1,6 @@
+// Converts between an outbox row as a database's log reports it (LogRow: column names with texts) and the event that
+// the row stands for (LogEvent).
+
 #include "waybill/change_log.hpp"
 
 #include "utf8.hpp"

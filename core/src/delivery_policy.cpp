@@ -1,3 +1,6 @@
+// Parses, prints and validates a DeliveryPolicy: the settings for retries, rate limit, circuit breaker and the like
+// that routes and subscriptions have in common.
+
 #include "waybill/delivery_policy.hpp"
 
 #include <tuple>

@@ -1,3 +1,5 @@
+// Generates an event number (an event's idempotency key) as a UUID of version 7, which begins with the current time.
+
 #include "waybill/detail/hash.hpp"
 #include "waybill/new_event.hpp"
 

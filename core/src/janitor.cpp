@@ -1,6 +1,6 @@
 // The retention cleaner works in steps, each followed by a pause in which other writers get the database. No fixed step
-// size would suit both a small device and a busy server, so take_steps() adapts the size to the time that a step takes.
-// A removal starts gently, and speeds up only if it turns out to have much to do.
+// size would suit both a small device and a busy server, so run_in_adaptive_steps() adapts the size to the time that a
+// step takes. A removal starts gently, and speeds up only if it turns out to have much to do.
 //
 // Cleaners with the same retention elect one of them through a lease in a metadata entry, which is called the turn. The
 // turn only avoids duplicate work. Nothing depends on it for safety.
@@ -47,7 +47,7 @@ constexpr StepPace kCatchUpPaceWithSubscriptions{1000, std::chrono::milliseconds
 constexpr int kGentleSteps = 10;
 constexpr Duration kLongestTurn = std::chrono::minutes{20};
 
-std::string turn_note_of(const Retention& retention) {
+std::string cleaner_lease_entry_name(const Retention& retention) {
   const auto text_of = [](std::optional<Duration> age) { return age ? format_duration(*age) : "-"; };
   return notes::named(notes::kUpkeep, text_of(retention.archive_after) + " " + text_of(retention.purge_after));
 }
@@ -57,14 +57,14 @@ std::optional<Duration> age_for(Removal removal, const Retention& retention) {
 }
 
 /// Returns when a turn ends. Its stored text is `END OWNER`.
-Timestamp end_of_turn(const std::string& turn) {
+Timestamp cleaner_lease_end(const std::string& turn) {
   return parse_time(turn.substr(0, turn.find(' '))).value_or(Timestamp{});
 }
 
 /// Repeats `step` until it does nothing or `rest` returns false, and adds its results to `total`. Steps grow while they
 /// are quicker than the pace wants, and shrink otherwise. The caller may change `pace` between steps.
-void take_steps(IDeliveryStore& clock, const StepPace& pace, std::size_t& total, const Janitor::Rest& rest,
-                const std::function<std::size_t(std::size_t)>& step) {
+void run_in_adaptive_steps(IDeliveryStore& clock, const StepPace& pace, std::size_t& total, const Janitor::Rest& rest,
+                           const std::function<std::size_t(std::size_t)>& step) {
   for (std::size_t most = kMinStepSize;;) {
     const Timestamp begun = clock.now();
     const std::size_t done = step(most);
@@ -83,7 +83,7 @@ Janitor::Janitor(IEventRepository& store, RetentionCleanerOptions options, Rest 
       care_(store.care()),
       options_(std::move(options)),
       rest_(std::move(rest)),
-      note_(turn_note_of(options_.retention)) {
+      note_(cleaner_lease_entry_name(options_.retention)) {
   if (care_ != nullptr) care_->work_in_background();
 }
 
@@ -104,7 +104,7 @@ RetentionCleanerReport Janitor::pass() {
   attempt([&] { remove(Removal::archive, report.archived); });
   const Rest rest = [this](Duration pause) { return go_on_after(pause); };
   const auto shrink = [this](std::size_t most) { return care_->return_space(most); };
-  if (care_ != nullptr) attempt([&] { take_steps(store_, kGentlePace, report.pages, rest, shrink); });
+  if (care_ != nullptr) attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
   attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
   if (report.errors.empty()) return report;
   admin::note_failed_pass(store_, options_.retention, report.errors.front().what());
@@ -124,14 +124,14 @@ void Janitor::resign() {
 // wrong clock, and is ignored.
 bool Janitor::is_anothers(const std::string& turn) {
   const Timestamp now = store_.now();
-  return turn != turn_ && end_of_turn(turn) > now && !is_ahead(end_of_turn(turn), now + kLongestTurn);
+  return turn != turn_ && cleaner_lease_end(turn) > now && !is_ahead(cleaner_lease_end(turn), now + kLongestTurn);
 }
 
 // Takes or renews the turn. Returns false if another cleaner has it.
 bool Janitor::hold_turn() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kLongestTurn);
   const Timestamp end = store_.now() + length;
-  if (!turn_.empty() && std::chrono::abs(end - end_of_turn(turn_)) < length / 4) return true;
+  if (!turn_.empty() && std::chrono::abs(end - cleaner_lease_end(turn_)) < length / 4) return true;
   const std::string seen = store_.note(note_).value_or("");
   std::string next = format_time(end) + " " + options_.owner;
   try {
@@ -173,7 +173,7 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   int steps = 0;
   const Rest rest = [this](Duration pause) { return go_on_after(pause); };
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
-  take_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
+  run_in_adaptive_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
     if (++steps == kGentleSteps)
       pace = store_.note(notes::kSubscriptions).value_or("").empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
     const std::optional<Duration> age = age_now(removal);

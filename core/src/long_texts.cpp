@@ -1,3 +1,6 @@
+// Lets an event have labels that are longer than their 64-character columns. The column gets a shortened text, and the
+// whole text travels in a header of Waybill's own, from which it is restored before delivery.
+
 #include "waybill/detail/long_texts.hpp"
 
 #include <algorithm>
@@ -11,7 +14,7 @@
 namespace waybill::detail {
 namespace {
 
-constexpr std::string_view kOwnPrefix = "\"waybill:";
+constexpr std::string_view kWaybillHeaderPrefix = "\"waybill:";
 constexpr std::size_t kColumnWidth = 64;
 constexpr std::array<std::pair<std::string_view, std::string EventContent::*>, 5> kLongFields{{
     {"waybill:long:event_no", &EventContent::event_no},
@@ -22,7 +25,7 @@ constexpr std::array<std::pair<std::string_view, std::string EventContent::*>, 5
 }};
 
 bool has_long_text(const Event& event) {
-  return event.event_headers && event.event_headers->find(kOwnPrefix) != std::string::npos;
+  return event.event_headers && event.event_headers->find(kWaybillHeaderPrefix) != std::string::npos;
 }
 
 /// Puts the whole texts back, and removes Waybill's own headers. A header counts only if shortening it gives the stored

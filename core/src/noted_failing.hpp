@@ -1,4 +1,5 @@
 #pragma once
+// Combines what a relay has seen of a destination's failures with the time that is already stored ("noted") for it.
 
 #include "waybill/endpoint_breakers.hpp"
 

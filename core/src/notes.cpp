@@ -1,3 +1,6 @@
+// Changes a metadata entry (a "note", one row of `waybill_note`) by compare-and-swap, so that concurrent processes lose
+// none of each other's changes.
+
 #include "waybill/detail/notes.hpp"
 
 namespace waybill {

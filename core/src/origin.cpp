@@ -35,7 +35,7 @@ bool same_sender(const NewEvent& holder, const NewEvent& event) {
 }
 
 /// Returns the number for an event whose own belongs to another sender. It hashes what same_sender() compares.
-std::string spare_number(const NewEvent& event, std::string_view origin) {
+std::string alternative_event_number(const NewEvent& event, std::string_view origin) {
   std::string identity = event.event_no + '\0' + event.event_source + '\0';
   identity += origin;
   if (origin.empty() && !has_own_source(event) && event.create_time) identity += format_time(*event.create_time);
@@ -77,30 +77,31 @@ bool has_headers_of(const NewEvent& holder, const NewEvent& event) {
 
 /// Chooses the number under which each event of a batch is stored. It first reads the holders of all numbers that the
 /// batch may get.
-class NumberPlan {
+class EventNumberAssigner {
  public:
-  NumberPlan(IEventRepository& store, std::span<const NewEvent> events) {
+  EventNumberAssigner(IEventRepository& store, std::span<const NewEvent> events) {
     std::vector<std::string> numbers;
     // The spare number is looked up even if the event's own is free, since the holder of that may have been purged.
     for (const NewEvent& event : events)
       if (const auto receipt = receipt_of(event)) {
         numbers.push_back(event.event_no);
-        numbers.push_back(spare_number(event, receipt->origin));
+        numbers.push_back(alternative_event_number(event, receipt->origin));
       }
     look_up(store, numbers);
     numbers.clear();
     // The event may have been received once already, before its store had an origin.
     for (const NewEvent& event : events)
-      if (!origin_of(event).empty() && stored_.contains(event.event_no)) numbers.push_back(spare_number(event, ""));
+      if (!origin_of(event).empty() && stored_events_by_number_.contains(event.event_no))
+        numbers.push_back(alternative_event_number(event, ""));
     look_up(store, numbers);
   }
 
   /// Gives the event its number. Returns true if append()'s result will be final, as no other sender can take it first.
-  bool place(NewEvent& event) const {
+  bool assign_number(NewEvent& event) const {
     const auto receipt = receipt_of(event);
     if (!receipt) return true;
     std::string number = number_for(event);
-    const NewEvent* holder = holder_of(number);
+    const NewEvent* holder = stored_event_with_number(number);
     if (holder != nullptr && has_headers_of(*holder, event)) event.event_headers = holder->event_headers;
     if (receipt->first_no.empty() && number != event.event_no)
       event.remark = remark_of({receipt->origin, event.event_no});
@@ -114,7 +115,7 @@ class NumberPlan {
   void look_up(IEventRepository& store, std::span<const std::string> numbers) {
     if (numbers.empty()) return;
     const auto keep = [this](Event& event) {
-      NewEvent& holder = stored_[event.event_no];
+      NewEvent& holder = stored_events_by_number_[event.event_no];
       holder.create_time = event.create_time;
       static_cast<EventContent&>(holder) = std::move(event);
     };
@@ -126,21 +127,21 @@ class NumberPlan {
       if (auto event = store.find(number)) keep(*event);
   }
 
-  [[nodiscard]] const NewEvent* holder_of(const std::string& number) const {
-    const auto found = stored_.find(number);
-    return found == stored_.end() ? nullptr : &found->second;
+  [[nodiscard]] const NewEvent* stored_event_with_number(const std::string& number) const {
+    const auto found = stored_events_by_number_.find(number);
+    return found == stored_events_by_number_.end() ? nullptr : &found->second;
   }
 
   [[nodiscard]] std::string number_for(const NewEvent& event) const {
-    const NewEvent* holder = holder_of(event.event_no);
-    std::string spare = spare_number(event, origin_of(event));
-    if (holder_of(spare) != nullptr) return spare;
+    const NewEvent* holder = stored_event_with_number(event.event_no);
+    std::string spare = alternative_event_number(event, origin_of(event));
+    if (stored_event_with_number(spare) != nullptr) return spare;
     if (holder == nullptr || same_sender(*holder, event)) return event.event_no;
-    std::string spare_without_origin = spare_number(event, "");
-    return holder_of(spare_without_origin) != nullptr ? spare_without_origin : spare;
+    std::string spare_without_origin = alternative_event_number(event, "");
+    return stored_event_with_number(spare_without_origin) != nullptr ? spare_without_origin : spare;
   }
 
-  std::unordered_map<std::string, NewEvent> stored_;
+  std::unordered_map<std::string, NewEvent> stored_events_by_number_;
 };
 
 bool any_received(std::span<const NewEvent> events) {
@@ -171,10 +172,10 @@ class ReceivingBySender final : public ForwardingRepository {
   // Numbers are looked up before the append, because an event that was renumbered only after a conflict would be stored
   // behind the later ones of its aggregate.
   std::vector<AppendResult> receive(std::span<const NewEvent> events, int more_tries) {
-    const NumberPlan plan(*inner_, events);
+    const EventNumberAssigner plan(*inner_, events);
     std::vector<NewEvent> placed(events.begin(), events.end());
     std::vector<bool> is_final(events.size());
-    for (std::size_t at = 0; at < events.size(); ++at) is_final[at] = plan.place(placed[at]);
+    for (std::size_t at = 0; at < events.size(); ++at) is_final[at] = plan.assign_number(placed[at]);
     std::vector<AppendResult> results = inner_->append(placed);
     std::vector<NewEvent> again;
     std::vector<std::size_t> places;

@@ -1,3 +1,5 @@
+// Makes the name under which a process holds leases, `HOST:PID:RANDOM`, and the random hexadecimal digits for it.
+
 #include "waybill/owner.hpp"
 
 #include <unistd.h>

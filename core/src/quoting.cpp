@@ -1,3 +1,6 @@
+// Escapes arbitrary text for the place where it is shown or used: a line of a terminal or log, JSON output, a shell
+// command, or a URL.
+
 #include "waybill/quoting.hpp"
 
 #include <algorithm>

@@ -21,8 +21,8 @@ namespace {
 
 using Views = std::vector<std::string_view>;
 
-constexpr std::size_t kMaxShown = 300;  ///< characters of a URL in a message
-constexpr std::size_t kAbsent = std::string_view::npos;
+constexpr std::size_t kMaxUrlCharactersShown = 300;  ///< characters of a URL in a message
+constexpr std::size_t kNotFound = std::string_view::npos;
 
 /// The options of http and https whose values may be shown. Any other is likely to be the receiver's own, pasted with
 /// its address, and those hold keys under any name: code, sig, auth.
@@ -31,9 +31,9 @@ constexpr std::string_view kShownWebOptions =
     " timeout connect_timeout ca_file client_cert_file client_key_file verify proxy deliver_on retry_on reject_on"
     " wait_on retry_after_max gone_pause response_limit fields template template_file compression ";
 
-bool has_part(std::string_view text, std::string_view part) { return text.find(part) != kAbsent; }
+bool contains_text(std::string_view text, std::string_view part) { return text.find(part) != kNotFound; }
 
-std::string_view up_to(std::string_view text, std::string_view marks) {
+std::string_view text_before_any_of(std::string_view text, std::string_view marks) {
   return text.substr(0, text.find_first_of(marks));
 }
 
@@ -44,7 +44,7 @@ std::string_view after_separator(std::string_view text, std::string_view front) 
 
 Views pieces_between(std::string_view text, std::string_view marks) {
   Views pieces;
-  for (; !text.empty(); text = after_separator(text, pieces.back())) pieces.push_back(up_to(text, marks));
+  for (; !text.empty(); text = after_separator(text, pieces.back())) pieces.push_back(text_before_any_of(text, marks));
   return pieces;
 }
 
@@ -53,12 +53,12 @@ bool looks_random(std::string_view escaped);
 /// Any text, cut where a URL would be cut. All string_view members point into that text.
 struct UrlPieces {
   explicit UrlPieces(std::string_view whole)
-      : text(whole), scheme(up_to(whole, ":")), rest(after_separator(whole, scheme)) {
+      : text(whole), scheme(text_before_any_of(whole, ":")), rest(after_separator(whole, scheme)) {
     if (rest.starts_with("//")) {
       has_authority = true;
-      std::string_view authority = up_to(rest.substr(2), "/?#");
+      std::string_view authority = text_before_any_of(rest.substr(2), "/?#");
       rest.remove_prefix(2 + authority.size());
-      if (const std::size_t at = authority.rfind('@'); at != kAbsent) {
+      if (const std::size_t at = authority.rfind('@'); at != kNotFound) {
         login = authority.substr(0, at);
         authority.remove_prefix(at + 1);
       }
@@ -66,13 +66,13 @@ struct UrlPieces {
       port = after_separator(authority, host);
       has_port = host.size() < authority.size();
     }
-    path = up_to(rest, "?");
+    path = text_before_any_of(rest, "?");
     query = after_separator(rest, path);
   }
 
   [[nodiscard]] bool is_web() const { return is_web_scheme(scheme); }
   [[nodiscard]] bool has_bad_port() const {
-    const std::string_view first = takes_host_list(scheme) ? up_to(port, ",") : port;
+    const std::string_view first = takes_host_list(scheme) ? text_before_any_of(port, ",") : port;
     return has_port && (first.size() > 5 || !is_digits(first));
   }
 
@@ -80,23 +80,24 @@ struct UrlPieces {
   /// `db://u:12/3@host`, `db://u:p@x/y@host`. Hiding too much is then the smaller harm.
   [[nodiscard]] bool may_be_mistyped() const {
     if (!has_authority) return scheme != "sqlite" && scheme != "memory" && scheme != "exec";
-    if (has_bad_port() || has_part(scheme, "@")) return true;
-    if (!has_part(rest, "@")) return false;
+    if (has_bad_port() || contains_text(scheme, "@")) return true;
+    if (!contains_text(rest, "@")) return false;
     if (!is_web()) return may_hide_login_in_path();
     // Web addresses often hold one: /@me, /users/a@b.
-    const bool is_surely_host = has_part(host, ".") || host == "localhost" || host.starts_with('[');
-    const bool follows_closely = has_part(up_to(rest.substr(1), "/="), "@") && !rest.starts_with("/@");
-    return (has_port || has_part(login, ":")) && !is_surely_host && follows_closely;
+    const bool is_surely_host = contains_text(host, ".") || host == "localhost" || host.starts_with('[');
+    const bool follows_closely =
+        contains_text(text_before_any_of(rest.substr(1), "/="), "@") && !rest.starts_with("/@");
+    return (has_port || contains_text(login, ":")) && !is_surely_host && follows_closely;
   }
 
   /// For a URL that is no web address, and has an @ behind its host.
   [[nodiscard]] bool may_hide_login_in_path() const {
     // A list of whole URLs, as in `nats://TOKEN@a:1,nats://TOKEN@b:1`, seems to end its hosts at the second //.
-    if (!login.empty()) return has_part(login, ":") || (path.starts_with("//") && has_part(path, "@"));
+    if (!login.empty()) return contains_text(login, ":") || (path.starts_with("//") && contains_text(path, "@"));
     // A key in base64 may have a slash, as in `redis://ab3/Xy9=@host`.
-    const std::string_view front = up_to(text.substr(scheme.size() + 3), "@?");
+    const std::string_view front = text_before_any_of(text.substr(scheme.size() + 3), "@?");
     const bool may_be_key =
-        takes_bare_secret(scheme) && has_part(path, "@") && !has_part(front, ".") && looks_random(front);
+        takes_bare_secret(scheme) && contains_text(path, "@") && !contains_text(front, ".") && looks_random(front);
     return !path.starts_with('/') || has_port || may_be_key;
   }
 
@@ -136,7 +137,7 @@ bool looks_random(std::string_view escaped) {
 /// Hides everything from the scheme to the last @, because nobody knows where the password ends.
 void add_possible_password(const UrlPieces& url, Views& secrets) {
   const std::size_t at = url.text.rfind('@');
-  if (at == kAbsent) {
+  if (at == kNotFound) {
     if (url.has_bad_port() && !url.port.empty() && url.port != "*") secrets.push_back(url.port);  // the @ is missing
     return;
   }
@@ -148,16 +149,16 @@ void add_possible_password(const UrlPieces& url, Views& secrets) {
 /// also come from the environment.
 bool has_only_user(const UrlPieces& url) {
   const auto is_other_login = [](std::string_view option) {
-    return is_among(up_to(option, "="), "password_file|password_command|creds_file");
+    return is_among(text_before_any_of(option, "="), "password_file|password_command|creds_file");
   };
   const Views options = pieces_between(url.query, "&");
-  const std::string_view user = up_to(url.login, ":");
+  const std::string_view user = text_before_any_of(url.login, ":");
   return !user.empty() && after_separator(url.login, user).empty() && !is_database_scheme(url.scheme) &&
          std::none_of(options.begin(), options.end(), is_other_login);
 }
 
 void add_login(const UrlPieces& url, Views& secrets) {
-  const std::string_view user = up_to(url.login, ":");
+  const std::string_view user = text_before_any_of(url.login, ":");
   const std::string_view password = after_separator(url.login, user);
   const bool is_bare = takes_bare_secret(url.scheme) && user.size() == url.login.size();
   const bool is_token = url.is_web() ? !user.empty() && (password.empty() || looks_random(user))
@@ -175,27 +176,28 @@ void add_secret_values(std::string_view text, Views& secrets) {
     const std::size_t key_end = text.find_first_of("=?&", mark + 1);
     if (key_end >= text.size() || text[key_end] != '=') continue;
     const std::string key = percent_decode(text.substr(mark + 1, key_end - mark - 1)).value_or("secret");
-    const std::string_view scheme = up_to(text, ":");
+    const std::string_view scheme = text_before_any_of(text, ":");
     const bool is_of_message =
         (key == "key" || key == "routing_key") && takes_host_list(scheme) && !is_database_scheme(scheme);
     if (is_of_message || !is_secret_key(key)) continue;
-    if (const std::string_view value = up_to(text.substr(key_end + 1), "&"); !value.empty()) secrets.push_back(value);
+    if (const std::string_view value = text_before_any_of(text.substr(key_end + 1), "&"); !value.empty())
+      secrets.push_back(value);
   }
 }
 
 /// Hides the login of a URL in an option, such as a proxy. It may be escaped, lack a scheme, or hold an unescaped &.
-void add_inner_login(std::string_view query, Views& secrets) {
+void add_login_of_url_in_option(std::string_view query, Views& secrets) {
   const char* begin = nullptr;
   for (const std::string_view option : pieces_between(query, "&")) {
-    const std::string_view key = up_to(option, "=");
+    const std::string_view key = text_before_any_of(option, "=");
     const std::string_view value = after_separator(option, key);
     if (key.ends_with("_file") || key == "socket" || key == "query") continue;
     const UrlPieces inner{value};
     if (inner.has_bad_port()) add_possible_password(inner, secrets);
-    if (begin == nullptr && value.find_first_of(":@%") != kAbsent)
+    if (begin == nullptr && value.find_first_of(":@%") != kNotFound)
       begin = value.data() + (inner.has_authority ? inner.scheme.size() + 3 : 0);
     for (const std::size_t at : {option.rfind('@'), option.rfind("%40")})
-      if (begin != nullptr && at != kAbsent && option.data() + at > begin)
+      if (begin != nullptr && at != kNotFound && option.data() + at > begin)
         secrets.emplace_back(begin, option.data() + at);
   }
 }
@@ -205,7 +207,7 @@ void add_credentials(const UrlPieces& url, Views& secrets) {
     add_possible_password(url, secrets);
   else
     add_login(url, secrets);
-  add_inner_login(url.query, secrets);
+  add_login_of_url_in_option(url.query, secrets);
   add_secret_values(url.text, secrets);
 }
 
@@ -213,7 +215,8 @@ void add_secret_path(const UrlPieces& url, Views& secrets) {
   if (!url.is_web() || url.path.size() < 2) return;
   std::string_view hide_path = "auto";
   for (const std::string_view option : pieces_between(url.query, "&"))
-    if (const std::string_view key = up_to(option, "="); key == "hide_path") hide_path = after_separator(option, key);
+    if (const std::string_view key = text_before_any_of(option, "="); key == "hide_path")
+      hide_path = after_separator(option, key);
   if (hide_path == "no") return;
   if (hide_path != "auto") secrets.push_back(url.path.substr(1));  // A mistyped yes hides it too.
   for (const std::string_view segment : pieces_between(url.path, "/"))
@@ -224,7 +227,7 @@ void add_secret_path(const UrlPieces& url, Views& secrets) {
 void add_unknown_options(std::string_view query, const std::function<bool(std::string_view)>& is_known,
                          Views& secrets) {
   for (const std::string_view option : pieces_between(query, "&")) {
-    const std::string_view key = up_to(option, "=");
+    const std::string_view key = text_before_any_of(option, "=");
     if (is_known(key)) continue;
     const std::string_view secret = looks_random(key) ? option : after_separator(option, key);
     if (!secret.empty()) secrets.push_back(secret);
@@ -232,16 +235,16 @@ void add_unknown_options(std::string_view query, const std::function<bool(std::s
 }
 
 /// Hides secrets in the arguments of exec:, which may be URLs or USER:PASSWORD@HOST.
-void add_arguments(std::string_view command, Views& secrets) {
+void add_secrets_of_exec_arguments(std::string_view command, Views& secrets) {
   for (const std::string_view word : pieces_between(command, " ")) {
-    if (!has_part(up_to(word, "@"), ":")) continue;
-    const UrlPieces url{has_part(word, "://") ? from_first_url(word) : word};
+    if (!contains_text(text_before_any_of(word, "@"), ":")) continue;
+    const UrlPieces url{contains_text(word, "://") ? from_first_url(word) : word};
     add_credentials(url, secrets);
     add_secret_path(url, secrets);
   }
 }
 
-std::string with_stars(std::string_view text, Views secrets) {
+std::string replace_secrets_with_stars(std::string_view text, Views secrets) {
   std::sort(secrets.begin(), secrets.end(), [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
   std::string shown;
   std::size_t done = 0;
@@ -258,10 +261,10 @@ std::string without_unknown_values(std::string_view text, std::span<const Option
     return std::any_of(known.begin(), known.end(), [key](const OptionSpec& spec) { return spec.name == key; });
   };
   Views secrets = secrets_of_url(text);
-  add_unknown_options(after_separator(text, up_to(text, "?")), is_known, secrets);
+  add_unknown_options(after_separator(text, text_before_any_of(text, "?")), is_known, secrets);
   // Without options, the scheme may be unknown too, as `tls://TOKEN@host` is.
   if (const UrlPieces url{text}; known.empty() && has_only_user(url)) secrets.push_back(url.login);
-  return with_stars(text, std::move(secrets));
+  return replace_secrets_with_stars(text, std::move(secrets));
 }
 
 }  // namespace
@@ -271,16 +274,18 @@ std::vector<std::string_view> secrets_of_url(std::string_view text) {
   Views secrets;
   add_credentials(url, secrets);
   add_secret_path(url, secrets);
-  if (const std::string_view rest = from_listed_password(text); !rest.empty()) secrets.push_back(rest);
-  const auto is_shown = [](std::string_view key) { return has_part(kShownWebOptions, " " + std::string{key} + " "); };
+  if (const std::string_view rest = connection_string_from_password_on(text); !rest.empty()) secrets.push_back(rest);
+  const auto is_shown = [](std::string_view key) {
+    return contains_text(kShownWebOptions, " " + std::string{key} + " ");
+  };
   if (url.is_web()) add_unknown_options(url.query, is_shown, secrets);
-  if (url.scheme == "exec") add_arguments(url.path, secrets);
+  if (url.scheme == "exec") add_secrets_of_exec_arguments(url.path, secrets);
   return secrets;
 }
 
 std::string_view from_first_url(std::string_view text) {
   std::size_t begin = text.find("://");
-  if (begin == kAbsent) return {};
+  if (begin == kNotFound) return {};
   while (begin > 0 && (is_alnum(text[begin - 1]) || text[begin - 1] == '+')) --begin;
   return text.substr(begin);
 }
@@ -288,7 +293,7 @@ std::string_view from_first_url(std::string_view text) {
 std::string without_secrets(std::string_view message) {
   Views secrets;
   for (std::string_view left = from_first_url(message); !left.empty();) {
-    std::string_view url = up_to(left, " ");
+    std::string_view url = text_before_any_of(left, " ");
     // A quotation mark ends the URL, as in JSON, unless it may stand in a password.
     url = url.substr(0, url.find('"', url.rfind('@') + 1));
     add_credentials(UrlPieces{url.substr(0, url.find_last_not_of("'\"`).,:;") + 1)}, secrets);
@@ -296,11 +301,11 @@ std::string without_secrets(std::string_view message) {
   }
   // A placeholder in a piece of advice, as in zmq+pub://HOST:PORT, is not a secret.
   std::erase_if(secrets, [](std::string_view one) { return one.starts_with("PORT"); });
-  return with_stars(message, std::move(secrets));
+  return replace_secrets_with_stars(message, std::move(secrets));
 }
 
 std::string redact_url(std::string_view text) {
-  return utf8::for_message(with_stars(text, secrets_of_url(text)), kMaxShown);
+  return utf8::for_message(replace_secrets_with_stars(text, secrets_of_url(text)), kMaxUrlCharactersShown);
 }
 
 std::string redacted_with_unknown(const Url& url, std::span<const OptionSpec> known) {
@@ -308,12 +313,12 @@ std::string redacted_with_unknown(const Url& url, std::span<const OptionSpec> kn
 }
 
 std::string redact_bad_url(std::string_view text) {
-  return utf8::for_message(without_unknown_values(text, {}), kMaxShown);
+  return utf8::for_message(without_unknown_values(text, {}), kMaxUrlCharactersShown);
 }
 
 std::string Url::redacted() const {
   const std::string text = to_string();
-  return with_stars(text, secrets_of_url(text));
+  return replace_secrets_with_stars(text, secrets_of_url(text));
 }
 
 }  // namespace waybill

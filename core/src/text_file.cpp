@@ -1,3 +1,6 @@
+// Reads a text file that a user has written, such as a configuration file. UTF-16 and UTF-32 are recognized by their
+// byte-order mark and converted to UTF-8, and line ends become line feeds.
+
 #include "waybill/text_file.hpp"
 
 #include <iconv.h>

@@ -1,3 +1,5 @@
+// Formats numbers, ages, times and sizes for messages, and words the error for an unknown name or parameter.
+
 #include "waybill/detail/wording.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Fetches and logs the problems ("findings") that a store has detected in how applications write to its outbox.
+
 #include "waybill/writer_findings.hpp"
 
 #include "waybill/error.hpp"

@@ -103,7 +103,7 @@ TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never
   CHECK(flow.next_round(now, settings) == now + 30s);
   send_new(1);
   CHECK(flow.most_retries(now, settings) == kUnlimited);
-  CHECK(flow.is_calm());
+  CHECK(flow.is_healthy_and_unlimited());
 }
 
 TEST_CASE_METHOD(Flowing,
@@ -112,7 +112,7 @@ TEST_CASE_METHOD(Flowing,
   end(all.back());
   now += 2s;
   for (const Sent& one : std::span(all).first(15)) end(one, doubtful());
-  CHECK(flow.is_calm());
+  CHECK(flow.is_healthy_and_unlimited());
 }
 
 TEST_CASE_METHOD(Flowing, "ambiguous failures mark an endpoint down after a second without success, or after sixteen") {
@@ -152,7 +152,7 @@ TEST_CASE_METHOD(Flowing,
   const Event event = fresh();
   send(event, refusal(1h));
   const Timestamp end = now + 1h;
-  CHECK(flow.wait_of(event, refusal(1h), settings) < 1s);
+  CHECK(flow.delay_without_attempt(event, refusal(1h), settings) < 1s);
   CHECK(flow.next_round(now, settings) == end);
   CHECK(flow.most_events(now) == kUnlimited);
   const bool is_tried = GENERATE(false, true);
@@ -170,17 +170,17 @@ TEST_CASE_METHOD(Flowing,
   send(bad, refusal(1min));
   end(earlier);
   CHECK(flow.pause_end() == now + 1min);
-  CHECK_FALSE(flow.wait_of(bad, refusal(1min), settings));
+  CHECK_FALSE(flow.delay_without_attempt(bad, refusal(1min), settings));
   flow.try_now(now);
   CHECK(flow.most_events(now) == 1);
   send_new(1);
   for (const Duration wait : {1500ms, 2250ms, 3375ms}) {
     send(bad, refusal());
-    CHECK(flow.wait_of(bad, refusal(), settings) == wait);
+    CHECK(flow.delay_without_attempt(bad, refusal(), settings) == wait);
   }
-  CHECK(flow.wait_of(bad, refusal(1min), settings) == 1min);
+  CHECK(flow.delay_without_attempt(bad, refusal(1min), settings) == 1min);
   for (int count = 0; count < 40; ++count) send(bad, refusal());
-  CHECK(flow.wait_of(bad, refusal(), settings) == 5min);
+  CHECK(flow.delay_without_attempt(bad, refusal(), settings) == 5min);
   CHECK_FALSE(flow.down_since());
 }
 
@@ -212,12 +212,12 @@ TEST_CASE_METHOD(Flowing, "an endpoint is no longer reported as down once no eve
 
 TEST_CASE_METHOD(Flowing,
                  "retries get a quarter of the concurrent requests, and two more for each retry that succeeds") {
-  CHECK(flow.take_share_of_retries(16, 1) == 3);
-  CHECK(flow.take_share_of_retries(2, 0) == 1);
+  CHECK(flow.take_retry_allowance(16, 1) == 3);
+  CHECK(flow.take_retry_allowance(2, 0) == 1);
   send_new(5);
   for (int count = 0; count < 3; ++count) send(failed(fresh()), Outcome::delivered());
-  CHECK(flow.take_share_of_retries(16, 9) == 6);
-  CHECK(flow.take_share_of_retries(16, 9) == 0);
+  CHECK(flow.take_retry_allowance(16, 9) == 6);
+  CHECK(flow.take_retry_allowance(16, 9) == 0);
 }
 
 TEST_CASE_METHOD(Flowing,
@@ -233,7 +233,7 @@ TEST_CASE_METHOD(Flowing,
   send_new(1, overload(2s), 0s);
   send_new(3, overload(), 0s);
   CHECK(rate() == 141);
-  CHECK(flow.begins_within(1s) == 142);
+  CHECK(flow.starts_allowed_within(1s) == 142);
   now += 1s;
   (void)fill_slots();
   CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_begin() - now) == 108ms);
@@ -412,7 +412,7 @@ TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower t
 TEST_CASE_METHOD(Flowing,
                  "a failure streak recorded by another relay throttles retries until this relay has a success") {
   const FailureRun noted{now - 50s, now - 50s, true};
-  CHECK_FALSE(flow.has_outlived(noted));
+  CHECK_FALSE(flow.is_failure_run_over(noted));
   flow.adopt(noted);
   (void)begin(failed(fresh()));
   CHECK(flow.next_round(now, settings) == now + 10s);
@@ -421,8 +421,8 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.lacks_probe(now + 13s));
   SECTION("by a delivery") { send_new(1); }
   SECTION("with no failed event left") { flow.end_run(now); }
-  CHECK(flow.has_outlived(noted));
-  CHECK(flow.is_calm());
+  CHECK(flow.is_failure_run_over(noted));
+  CHECK(flow.is_healthy_and_unlimited());
 }
 
 }  // namespace

@@ -15,18 +15,18 @@ class IdleCrew {
  public:
   explicit IdleCrew(std::size_t workers) : workers_(workers) {}
 
-  void find_nothing(std::size_t number, bool hears_commits) {
+  void find_nothing(std::size_t number, bool wakes_on_commits) {
     Member& one = workers_[number];
     if (one.sleeper) return;
-    one.sleeper = wake_ups_.begin_wait(number, hears_commits, one.alarms_seen);
+    one.sleeper = wake_ups_.begin_wait(number, wakes_on_commits, one.alarms_seen);
     wait(number);
   }
   void end_wait(std::size_t number, bool saw_commit) {
     Member& one = workers_[number];
     if (!one.sleeper) return;
-    saw_commit = saw_commit && one.sleeper->hears_commits;
+    saw_commit = saw_commit && one.sleeper->wakes_on_commits;
     if (saw_commit && wake_ups_.watcher() == number)
-      for (Member& other : workers_) other.must_wake |= other.sleeper && other.sleeper->hears_commits;
+      for (Member& other : workers_) other.must_wake |= other.sleeper && other.sleeper->wakes_on_commits;
     const bool notifies = wake_ups_.end_wait(*one.sleeper, saw_commit);
     one = {std::nullopt, wake_ups_.alarms()};
     if (notifies) notify_all();
@@ -43,8 +43,8 @@ class IdleCrew {
     RC_ASSERT(!is_any([](const Member& one) { return one.sleeper && one.must_wake; }));
     RC_ASSERT(watcher.has_value() == is_any([](const Member& one) { return one.sleeper.has_value(); }));
     if (!watcher) return;
-    RC_ASSERT(workers_[*watcher].sleeper.value().hears_commits ==
-              is_any([](const Member& one) { return one.sleeper && one.sleeper->hears_commits; }));
+    RC_ASSERT(workers_[*watcher].sleeper.value().wakes_on_commits ==
+              is_any([](const Member& one) { return one.sleeper && one.sleeper->wakes_on_commits; }));
   }
 
  private:

@@ -11,7 +11,7 @@ using reconciling::attribute;
 using reconciling::Attribution;
 
 TEST_CASE("reconcile sends a missing event again if it is known to be meant for the compared receiver") {
-  CHECK(attribute({.reach = Reach::here, .has_two_ways = true, .route_has_arrived = true}) ==
+  CHECK(attribute({.reach = Reach::here, .has_route_and_subscription = true, .route_has_arrived = true}) ==
         Attribution::to_be_resent);
   CHECK(attribute({.reach = Reach::here, .is_selected = true}) == Attribution::to_be_resent);
   CHECK(attribute({.reach = Reach::here}) == Attribution::missing);
@@ -37,8 +37,10 @@ TEST_CASE("reconcile reports an event as uncertain if the receiver may not get t
 TEST_CASE("reconcile reports an event as uncertain if either a route or a subscription may have lost it") {
   const Reach reach = GENERATE(Reach::unknown, Reach::elsewhere);
   const bool kind_has_arrived = GENERATE(false, true);
-  CHECK(attribute({.reach = reach, .has_two_ways = true, .kind_has_arrived = kind_has_arrived, .is_selected = true}) ==
-        Attribution::uncertain);
+  CHECK(attribute({.reach = reach,
+                   .has_route_and_subscription = true,
+                   .kind_has_arrived = kind_has_arrived,
+                   .is_selected = true}) == Attribution::uncertain);
 }
 
 }  // namespace

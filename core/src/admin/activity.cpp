@@ -12,15 +12,15 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kFailuresCounted = 1000;
-constexpr std::size_t kActivityListed = 20;
+constexpr std::size_t kMaxFailuresCounted = 1000;
+constexpr std::size_t kMaxAttemptsListed = 20;
 
 using AttemptsWithIds = std::vector<subscribed::AttemptWithId>;
 
 AttemptsWithIds attempts_at_route(IEventRepository& store, const std::string& pattern) {
   using Result = DeliveryAttempt::Result;
   AttemptsWithIds attempts;
-  for (const auto& [id, one] : store.recent_attempts(kFailuresCounted)) {
+  for (const auto& [id, one] : store.recent_attempts(kMaxFailuresCounted)) {
     const Result result = one.outcome == Command::fail     ? Result::failed
                           : one.outcome == Command::reject ? Result::rejected
                                                            : Result::lease_expired;
@@ -45,7 +45,7 @@ AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& stor
 /// the count is then extrapolated.
 std::uint64_t deliveries_per_minute(const AttemptsWithIds& attempts, Timestamp now) {
   constexpr Duration kMinute = std::chrono::minutes{1};
-  constexpr std::size_t kLinesOfFullRing = subscribed::kPagesOfRing;  // A page holds one line at least.
+  constexpr std::size_t kLinesOfFullRing = subscribed::kPagesPerRing;  // A page holds one line at least.
   std::uint64_t events = 0;
   std::size_t lines = 0;
   Duration reach{1};
@@ -65,7 +65,7 @@ std::vector<FailureCause> commonest_causes(const AttemptsWithIds& attempts) {
   std::map<std::string, FailureCause> by_cause;
   std::size_t counted = 0;
   for (const auto& [attempt, id] : attempts) {
-    if (attempt.result == DeliveryAttempt::Result::delivered || counted++ >= kFailuresCounted) continue;
+    if (attempt.result == DeliveryAttempt::Result::delivered || counted++ >= kMaxFailuresCounted) continue;
     const std::string cause =
         attempt.answer.empty() ? std::string{to_string(attempt.result)} : cause_of({.fail_reason = attempt.answer});
     by_cause.try_emplace(cause, FailureCause{cause, 0, attempt.time}).first->second.events += attempt.events;
@@ -74,7 +74,7 @@ std::vector<FailureCause> commonest_causes(const AttemptsWithIds& attempts) {
   causes.reserve(by_cause.size());
   for (auto& [cause, one] : by_cause) causes.push_back(std::move(one));
   std::stable_sort(causes.begin(), causes.end(), [](const auto& a, const auto& b) { return a.events > b.events; });
-  causes.resize(std::min(causes.size(), kActivityListed));
+  causes.resize(std::min(causes.size(), kMaxAttemptsListed));
   return causes;
 }
 
@@ -88,7 +88,7 @@ DestinationActivity read_activity(IEventRepository& store, const DestinationHeal
   activity.delivered_per_minute = destination.is_subscription
                                       ? deliveries_per_minute(attempts, store.now())
                                       : read_history(store, store.now(), kByMinute, 2).front()[key].delivered();
-  attempts.resize(std::min(attempts.size(), kActivityListed));
+  attempts.resize(std::min(attempts.size(), kMaxAttemptsListed));
   EventFilter filter;
   filter.ids.emplace();
   for (const auto& [attempt, id] : attempts) filter.ids->push_back(id);

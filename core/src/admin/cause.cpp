@@ -15,9 +15,9 @@ namespace {
 
 constexpr std::size_t kLongestCode = 6;
 constexpr std::size_t kShortestToken = 8;  // A shorter word is never taken for a random token.
-constexpr auto kBeforeCodes = std::to_array<std::string_view>(
+constexpr auto kWordsBeforeErrorCodes = std::to_array<std::string_view>(
     {"http", "http/1.1", "http/2", "status", "code", "signal", "errno", "error", "sqlstate"});
-constexpr auto kCalendar =
+constexpr auto kCalendarWords =
     std::to_array<std::string_view>({"Monday",  "Tuesday",   "Wednesday", "Thursday", "Friday",   "Saturday", "Sunday",
                                      "January", "February",  "March",     "April",    "May",      "June",     "July",
                                      "August",  "September", "October",   "November", "December", "AM",       "PM"});
@@ -36,23 +36,23 @@ std::size_t word_length(std::string_view text) {
 }
 
 /// Returns whether `before` ends in `status `, `"errorCode": "` or the like.
-bool announces_code(std::string_view before) {
+bool ends_in_error_code_label(std::string_view before) {
   before = before.substr(0, before.find_last_not_of(" :=\"'([") + 1);
   const auto same = [](char lower, char c) { return lower == to_lower(c); };
-  return std::any_of(kBeforeCodes.begin(), kBeforeCodes.end(), [&](std::string_view name) {
+  return std::any_of(kWordsBeforeErrorCodes.begin(), kWordsBeforeErrorCodes.end(), [&](std::string_view name) {
     return before.size() >= name.size() && std::equal(name.rbegin(), name.rend(), before.rbegin(), same);
   });
 }
 
 /// Returns whether `before` ends in `id=`, `"requestId": "` or the like.
-bool announces_id(std::string_view before) {
+bool ends_in_id_label(std::string_view before) {
   const std::string_view key = before.substr(0, before.find_last_not_of(" :=\"'") + 1);
   if (before.find_first_of("=\"'", key.size()) == std::string_view::npos || before.ends_with(' ')) return false;
   return key.ends_with("Id") || (key.ends_with("id") && (key.size() == 2 || !is_alnum(key[key.size() - 3])));
 }
 
 /// Recognizes a random token that happens to have no digit.
-bool is_token(std::string_view word) {
+bool looks_like_random_token(std::string_view word) {
   word.remove_prefix(word.find_last_of("-_") + 1);
   if (word.size() < kShortestToken) return false;
   if (word.find_first_not_of("abcdef") == std::string_view::npos) return true;
@@ -61,22 +61,23 @@ bool is_token(std::string_view word) {
   return 3 * capitals >= word.size() && !is_class && std::any_of(word.begin(), word.end(), is_lower);
 }
 
-bool is_of_date(std::string_view word) {
-  return is_upper(word.front()) && std::any_of(kCalendar.begin(), kCalendar.end(), [&](std::string_view name) {
-           return word == name || word == name.substr(0, 3);
-         });
+bool is_part_of_date(std::string_view word) {
+  return is_upper(word.front()) &&
+         std::any_of(kCalendarWords.begin(), kCalendarWords.end(),
+                     [&](std::string_view name) { return word == name || word == name.substr(0, 3); });
 }
 
 /// Returns whether the word at `at` says which event failed or when, and not why.
-bool varies(const EventSummary& event, std::size_t at, std::string_view word) {
+bool varies_between_events(const EventSummary& event, std::size_t at, std::string_view word) {
   const std::string_view before = event.fail_reason.substr(0, at);
   if (std::any_of(word.begin(), word.end(), is_digit)) {
     const std::string_view after = event.fail_reason.substr(at + word.size());
     const bool is_of_time = after.size() > 1 && (after[0] == ':' || after[0] == '/') && is_digit(after[1]);
-    return word.size() > kLongestCode || is_of_time || !announces_code(before);
+    return word.size() > kLongestCode || is_of_time || !ends_in_error_code_label(before);
   }
   return word == event.event_no || word == event.aggregate_id || word == event.trace_id ||
-         word.find('@') != std::string_view::npos || is_token(word) || is_of_date(word) || announces_id(before);
+         word.find('@') != std::string_view::npos || looks_like_random_token(word) || is_part_of_date(word) ||
+         ends_in_id_label(before);
 }
 
 /// Appends a star, unless only separators follow the previous one. So one star stands for all of `Fri, 25 Dec 2026
@@ -102,7 +103,7 @@ std::string cause_of(const EventSummary& event) {
       continue;
     }
     const std::string_view word = reason.substr(at, cause::word_length(reason.substr(at)));
-    if (cause::varies(event, at, word))
+    if (cause::varies_between_events(event, at, word))
       cause::add_star(text);
     else
       text += word;

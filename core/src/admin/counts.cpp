@@ -39,7 +39,7 @@ std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const st
   const auto is_timed = [](const Event& one) { return one.publish_status == Status::pending && one.next_retry_time; };
   const bool may_be_scheduled =
       std::any_of(sample.begin(), sample.end(), is_scheduled) ||
-      static_cast<std::size_t>(std::count_if(sample.begin(), sample.end(), is_timed)) >= admin::kBacklogSampled;
+      static_cast<std::size_t>(std::count_if(sample.begin(), sample.end(), is_timed)) >= admin::kBacklogSampleSize;
   std::optional<Timestamp> oldest = may_be_scheduled ? std::nullopt : counted;
   for (const Event& event : sample) {
     if (is_scheduled(event) && !is_due(event, now)) continue;
@@ -52,7 +52,8 @@ std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const st
 /// Estimates since when the backlog has waited if the events in delivery records are left out, from the event that
 /// follows the last record. Returns nullopt if an unfinished event precedes the records. Events between the recorded
 /// ones are ignored, because finding them would mean reading up to half a million rows.
-std::optional<Timestamp> oldest_after(IEventRepository& store, const std::vector<write_once::RecordName>& records) {
+std::optional<Timestamp> oldest_wait_after_delivery_records(IEventRepository& store,
+                                                            const std::vector<write_once::RecordName>& records) {
   const auto [first, last] = std::minmax_element(records.begin(), records.end(),
                                                  [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
   if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
@@ -62,8 +63,8 @@ std::optional<Timestamp> oldest_after(IEventRepository& store, const std::vector
   return waiting_since(events.back());
 }
 
-void leave_out_unwritten(IEventRepository& store, const std::vector<write_once::RecordName>& records,
-                         StoreCounts& counts) {
+void subtract_recorded_deliveries(IEventRepository& store, const std::vector<write_once::RecordName>& records,
+                                  StoreCounts& counts) {
   Backlog& backlog = counts.backlog;
   counts.unwritten = 0;
   for (const write_once::RecordName& record : records) counts.unwritten += record.events;
@@ -73,7 +74,7 @@ void leave_out_unwritten(IEventRepository& store, const std::vector<write_once::
   std::optional<Timestamp>& oldest_pending = counts.stats.oldest_pending;
   if (backlog.pending == 0) oldest_pending.reset();
   if (backlog.depth() == 0) return backlog.oldest.reset();
-  const std::optional<Timestamp> next = oldest_after(store, records);
+  const std::optional<Timestamp> next = oldest_wait_after_delivery_records(store, records);
   backlog.oldest = std::max(backlog.oldest, next);
   if (oldest_pending) oldest_pending = std::max(oldest_pending, next);
 }
@@ -84,14 +85,14 @@ std::vector<Event> count_and_correct(IEventRepository& store, StoreCounts& count
   const std::vector<write_once::RecordName> records = write_once::pending_record_names(store);
   count();
   std::vector<Event> sample;
-  if (counts.backlog.depth() > 0) sample = store.sample_backlog(admin::kBacklogSampled);
+  if (counts.backlog.depth() > 0) sample = store.sample_backlog(admin::kBacklogSampleSize);
   const Timestamp now = store.now();
   counts.backlog.oldest = longest_wait(counts.backlog.oldest, sample, now);
   std::vector<Event> pending;
   std::copy_if(sample.begin(), sample.end(), std::back_inserter(pending),
                [](const Event& event) { return event.publish_status == Status::pending; });
   counts.stats.oldest_pending = longest_wait(counts.stats.oldest_pending, pending, now);
-  leave_out_unwritten(store, records, counts);
+  subtract_recorded_deliveries(store, records, counts);
   return sample;
 }
 
@@ -107,7 +108,7 @@ Backlog aged_backlog(IEventQueries& store) {
   if (backlog.depth() == 0) return backlog;
   auto* const with_clock = dynamic_cast<IDeliveryStore*>(&store);
   const Timestamp now = with_clock != nullptr ? with_clock->now() : Timestamp::max();
-  backlog.oldest = longest_wait(backlog.oldest, store.sample_backlog(admin::kBacklogSampled), now);
+  backlog.oldest = longest_wait(backlog.oldest, store.sample_backlog(admin::kBacklogSampleSize), now);
   return backlog;
 }
 
@@ -170,7 +171,7 @@ void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
     if (!has_readable_subscriptions(store)) return counts.subscriptions.clear();
     std::map<std::string_view, const SubscriptionStats*> by_name;
     for (const SubscriptionStats& one : counts.subscriptions) by_name.emplace(one.subscription.name, &one);
-    for (subscribed::Condition& condition : subscribed::read_conditions(store)) {
+    for (subscribed::Condition& condition : subscribed::inspect_subscriptions(store)) {
       SubscriptionStats& one = renewed.emplace_back(std::move(condition.stats));
       if (const auto old = by_name.find(one.subscription.name); old != by_name.end()) {
         const SubscriptionStats& counted = *old->second;

@@ -56,11 +56,11 @@ class AdviceWriter {
  public:
   AdviceWriter(const Problem& problem, const CommandSpelling& spell)
       : problem_(problem),
-        spell_(spell),
+        command_spelling_(spell),
         destination_(problem.destination.value_or(DestinationHealth{})),
-        key_(shell_operand(destination_.key)),
-        event_((destination_.is_subscription ? "--subscription " + key_ + " " : "") + shell_operand(problem.event_no)) {
-  }
+        destination_key_(shell_operand(destination_.key)),
+        event_arguments_((destination_.is_subscription ? "--subscription " + destination_key_ + " " : "") +
+                         shell_operand(problem.event_no)) {}
 
   [[nodiscard]] std::string text() const {
     using enum Problem::Kind;
@@ -72,20 +72,20 @@ class AdviceWriter {
       case relay_failing:
         return "see its log, and what `waybill doctor` says with that relay's own account; it keeps trying";
       case suspect:
-        return for_suspect();
+        return advice_for_suspect_destination();
       case relay_conflict:
         return problem_.advice.empty() ? kCureForConflict : problem_.advice;
       case down:
-        return for_outage();
+        return advice_for_outage();
       case failing:
         return std::string{cure_for(problem_.reason)} + "; then " +
-               command("retry", destination_.is_subscription ? "--status failed --subscription " + key_
-                                                             : "--status failed --route " + key_) +
+               command("retry", destination_.is_subscription ? "--status failed --subscription " + destination_key_
+                                                             : "--status failed --route " + destination_key_) +
                " tries the events at once";
       case paused:
-        return resume() + " lets it deliver again";
+        return resume_command() + " lets it deliver again";
       case dead:
-        return for_dead();
+        return advice_for_dead_events();
       case source_failing:
         return "do what the source says, or check its URL and its broker or database; it keeps trying";
       case source_lagging:
@@ -94,22 +94,22 @@ class AdviceWriter {
         return "start the relay or `waybill consume` that reads it; " +
                command("consume", "--forget " + shell_word(problem_.name)) + " if it is no longer in use";
       case blocked:
-        return send_now() + " makes that event due now, `waybill cancel` gives it up; then the others follow";
+        return send_now_command() + " makes that event due now, `waybill cancel` gives it up; then the others follow";
       case stale_lease:
         return "another relay takes over when the lease has run out; a shorter --lease shortens such waits";
       case no_route:
         return "give the relay a route for them; " + command("list", "--status waiting --route none") + " shows them";
       case not_due:
-        return problem_.event_no.empty() ? "" : send_now() + " makes it due now";
+        return problem_.event_no.empty() ? "" : send_now_command() + " makes it due now";
       case overdue:
         if (destination_.is_subscription)
-          return command("list", "--status waiting --subscription " + key_) +
+          return command("list", "--status waiting --subscription " + destination_key_) +
                  " shows them, and `waybill show` says why";
         [[fallthrough]];
       case behind:
-        return for_waiting_event();
+        return advice_for_waiting_event();
       case retention:
-        return for_retention();
+        return advice_for_retention();
       case rate:
         return "raise its rate if the destination can take more";
       case table:
@@ -124,54 +124,55 @@ class AdviceWriter {
 
  private:
   [[nodiscard]] std::string command(std::string_view verb, const std::string& words) const {
-    return "`" + (spell_ ? spell_(verb) : "waybill " + std::string{verb}) + " " + words + "`";
+    return "`" + (command_spelling_ ? command_spelling_(verb) : "waybill " + std::string{verb}) + " " + words + "`";
   }
-  [[nodiscard]] std::string resume() const {
-    return destination_.is_subscription ? command("subscriptions", "resume " + key_) : command("resume", key_);
+  [[nodiscard]] std::string resume_command() const {
+    return destination_.is_subscription ? command("subscriptions", "resume " + destination_key_)
+                                        : command("resume", destination_key_);
   }
   /// A delivery that has not failed waits for its event's own time.
-  [[nodiscard]] std::string send_now() const {
+  [[nodiscard]] std::string send_now_command() const {
     const bool is_scheduled = problem_.reason.empty() && (problem_.until || problem_.kind == Problem::Kind::not_due);
-    return is_scheduled ? command("send", shell_operand(problem_.event_no)) : command("retry", event_);
+    return is_scheduled ? command("send", shell_operand(problem_.event_no)) : command("retry", event_arguments_);
   }
 
-  [[nodiscard]] std::string for_outage() const {
+  [[nodiscard]] std::string advice_for_outage() const {
     const std::string cure{cure_for(problem_.reason)};
-    if (destination_.paused) return cure + "; a probe that gets through resumes it, and so does " + resume();
+    if (destination_.paused) return cure + "; a probe that gets through resumes it, and so does " + resume_command();
     return cure + "; a running relay keeps trying, at once after " +
-           command("try", (destination_.is_subscription ? "subscription:" : "") + key_);
+           command("try", (destination_.is_subscription ? "subscription:" : "") + destination_key_);
   }
 
-  [[nodiscard]] std::string for_suspect() const {
-    const std::string whose = (destination_.is_subscription ? "--subscription " : "--route ") + key_;
+  [[nodiscard]] std::string advice_for_suspect_destination() const {
+    const std::string whose = (destination_.is_subscription ? "--subscription " : "--route ") + destination_key_;
     return std::string{cure_for(problem_.reason)} + "; the events may be at fault instead, and " +
            command("list", "--status failed " + whose) + " shows them";
   }
 
-  [[nodiscard]] std::string for_waiting_event() const {
+  [[nodiscard]] std::string advice_for_waiting_event() const {
     return problem_.event_no.empty() ? ""
                                      : command("show", shell_operand(problem_.event_no)) + " says why that event waits";
   }
 
-  [[nodiscard]] std::string for_retention() const {
+  [[nodiscard]] std::string advice_for_retention() const {
     if (!problem_.reason.empty()) return "mend what the error names; maintenance keeps trying";
     return "start a relay that runs maintenance, or see the log of one that does; it may still be catching up";
   }
 
-  [[nodiscard]] std::string for_dead() const {
+  [[nodiscard]] std::string advice_for_dead_events() const {
     if (!problem_.event_no.empty())
-      return command("retry", event_) + " gives it a fresh start, `waybill cancel` gives it up";
+      return command("retry", event_arguments_) + " gives it a fresh start, `waybill cancel` gives it up";
     if (destination_.is_subscription)
-      return command("list", "--status dead --group-by reason --subscription " + key_) +
+      return command("list", "--status dead --group-by reason --subscription " + destination_key_) +
              " says why; then retry or cancel them";
     return command("list", "--status dead --group-by reason,destination") + " says why; then retry or cancel them";
   }
 
   const Problem& problem_;
-  const CommandSpelling& spell_;
+  const CommandSpelling& command_spelling_;
   DestinationHealth destination_;
-  std::string key_;
-  std::string event_;  ///< The arguments that name the problem's event at its destination.
+  std::string destination_key_;
+  std::string event_arguments_;  ///< The arguments that name the problem's event at its destination.
 };
 
 }  // namespace

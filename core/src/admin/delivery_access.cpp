@@ -1,3 +1,6 @@
+// Implements DeliveryAccess, through which the operator's commands list, retry, cancel and replay the deliveries of
+// events to subscriptions.
+
 #include "admin/delivery_access.hpp"
 
 #include <algorithm>
@@ -20,8 +23,8 @@ using DeliverySummaries = std::map<Id, std::vector<DeliveryAccess::DeliverySumma
 
 /// Adds the subscription's deliveries of events that were fanned out to it. A delivery that is neither queued nor held
 /// has arrived.
-void add_given(Transaction& txn, const subscribed::Definition& definition, const Ids& events,
-               DeliverySummaries& summaries) {
+void add_fanned_out_deliveries(Transaction& txn, const subscribed::Definition& definition, const Ids& events,
+                               DeliverySummaries& summaries) {
   std::map<Id, DeliveryAccess::DeliverySummary> open;
   const std::string& name = definition.subscription.name;
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
@@ -55,7 +58,8 @@ void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySumm
     }
   }
   for (const subscribed::Definition& one : txn.catalog.all())
-    if (const auto its = given.find(one.id); its != given.end()) add_given(txn, one, its->second, summaries);
+    if (const auto its = given.find(one.id); its != given.end())
+      add_fanned_out_deliveries(txn, one, its->second, summaries);
 }
 
 }  // namespace
@@ -140,7 +144,7 @@ Ids DeliveryAccess::replay(std::string_view name, std::span<const Id> events, bo
       std::vector<Event> some = subscribed::events_among(txn.tables, {}, events.first(count), payloads);
       std::erase_if(some, [&](const Event& event) { return !wants.wants(event); });
       wanted = subscribed::ids_in(some);
-      if (!dry_run) (void)queue_again(txn, definition, std::move(some));
+      if (!dry_run) (void)requeue_wanted_events(txn, definition, std::move(some));
     };
     (dry_run ? subscribed::read_txn : subscribed::write_txn)(store_, catalog(), replay_some, false);
     queued.insert(queued.end(), wanted.begin(), wanted.end());

@@ -36,7 +36,7 @@ class EventExplainer {
     if (!one) return;
     if (one->name.empty() && destination_) one->name = destination_->name;
     one->destination = destination_;
-    all_.push_back(*std::move(one));
+    explanations_.push_back(*std::move(one));
   }
   void add(Problem::Kind kind, std::string detail, std::optional<Timestamp> until = {}) {
     add(Explanation{.kind = kind, .detail = std::move(detail), .until = until, .event_no = event_.event_no});
@@ -61,7 +61,8 @@ class EventExplainer {
       add(Problem::Kind::not_due,
           event_.retry_count > 0 ? failures_text(event_) + ", next attempt at " + then : "not due before " + then,
           event_.next_retry_time);
-    if (!all_.empty() && event_.publish_status == Status::failed) all_.back().reason = event_.fail_reason.value_or("");
+    if (!explanations_.empty() && event_.publish_status == Status::failed)
+      explanations_.back().reason = event_.fail_reason.value_or("");
     return is_dead(event_);
   }
 
@@ -77,23 +78,27 @@ class EventExplainer {
   }
 
   void add_no_relay() {
-    add(Problem::Kind::no_relay, (all_.empty() ? "due now, but " : "") +
-                                     ("no relay or consumer is seen that would take " + (is_route() ? place() : "it")));
+    add(Problem::Kind::no_relay,
+        (explanations_.empty() ? "due now, but " : "") +
+            ("no relay or consumer is seen that would take " + (is_route() ? channel_and_topic() : "it")));
   }
 
   /// Appends all explanations. If nothing holds the event up, it first adds that the event just waits for its turn.
   void finish(std::vector<Explanation>& explanations) {
     const auto holds = [](const Explanation& one) { return one.kind != Problem::Kind::partition; };
-    if (std::none_of(all_.begin(), all_.end(), holds)) {
-      add(Problem::Kind::queued, (event_.retry_count > 0 ? failures_text(event_) + ", " : "") + "due now" +
-                                     (is_route() ? ", the next relay with a route for " + place() + " takes it" : ""));
-      std::rotate(all_.begin(), all_.end() - 1, all_.end());
-      if (destination_) add(rate_of(*destination_, true));
+    if (std::none_of(explanations_.begin(), explanations_.end(), holds)) {
+      add(Problem::Kind::queued,
+          (event_.retry_count > 0 ? failures_text(event_) + ", " : "") + "due now" +
+              (is_route() ? ", the next relay with a route for " + channel_and_topic() + " takes it" : ""));
+      std::rotate(explanations_.begin(), explanations_.end() - 1, explanations_.end());
+      if (destination_) add(explain_rate_limit(*destination_, true));
     }
-    explanations.insert(explanations.end(), all_.begin(), all_.end());
+    explanations.insert(explanations.end(), explanations_.begin(), explanations_.end());
   }
 
-  [[nodiscard]] std::string place() const { return event_.publish_channel + ":" + event_.topic.value_or(""); }
+  [[nodiscard]] std::string channel_and_topic() const {
+    return event_.publish_channel + ":" + event_.topic.value_or("");
+  }
 
  private:
   [[nodiscard]] bool is_route() const { return !destination_ || !destination_->is_subscription; }
@@ -101,7 +106,7 @@ class EventExplainer {
   StoreInspector& inspector_;
   const Event& event_;
   std::optional<DestinationHealth> destination_;
-  std::vector<Explanation> all_;
+  std::vector<Explanation> explanations_;
 };
 
 void explain_for_route(StoreInspector& inspector, const Event& event, std::vector<Explanation>& explanations) {
@@ -117,7 +122,7 @@ void explain_for_route(StoreInspector& inspector, const Event& event, std::vecto
     explainer.add_outage();
     if (is_due(event, inspector.now())) explainer.add(inspector.explain_partition(event, *route));
   } else if (!inspector.routes().empty()) {
-    explainer.add(Problem::Kind::no_route, "no route takes " + explainer.place());
+    explainer.add(Problem::Kind::no_route, "no route takes " + explainer.channel_and_topic());
   }
   const bool is_served = route != nullptr ? inspector.is_served(route) : !inspector.routes().empty();
   if (!is_served && !inspector.do_unlisted_relays_deliver()) explainer.add_no_relay();
@@ -126,7 +131,7 @@ void explain_for_route(StoreInspector& inspector, const Event& event, std::vecto
 
 void explain_for_subscription(StoreInspector& inspector, Event event, const Delivery& delivery,
                               subscribed::Condition condition, bool is_served, std::vector<Explanation>& explanations) {
-  subscribed::show_delivery(event, delivery, condition.stats.subscription);
+  subscribed::overlay_delivery_state(event, delivery, condition.stats.subscription);
   if (is_final(event.publish_status)) return;
   // The row's own update_time says nothing about this delivery's wait.
   event.update_time = event.last_publish_time.value_or(Timestamp{});
@@ -170,7 +175,7 @@ std::vector<Explanation> explain_event(IEventRepository& store, const Event& eve
     Event bare = event;  // It is copied for each delivery.
     bare.event_payload = {};
     const bool is_served = inspector.is_served(nullptr) || inspector.do_unlisted_relays_deliver();
-    for (const subscribed::Condition& condition : subscribed::read_conditions(store, &event))
+    for (const subscribed::Condition& condition : subscribed::inspect_subscriptions(store, &event))
       if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())
         admin::explain_for_subscription(inspector, bare, its->second, condition, is_served, explanations);
   }

@@ -15,14 +15,14 @@ namespace waybill::admin {
 namespace {
 
 constexpr std::size_t kMostGroups = 2000;
-constexpr std::size_t kValuesOfGroup = 3;
+constexpr std::size_t kMaxValuesPerGroup = 3;
 constexpr int kGroupIdBase = 36;
 
 /// Computes the key of the failure group that an event belongs to, and adds events to their groups.
-class Grouping {
+class FailureGrouper {
  public:
-  Grouping(IEventQueries& store, GroupBy by, std::string subscription)
-      : by_(by), subscription_(std::move(subscription)) {
+  FailureGrouper(IEventQueries& store, GroupBy by, std::string subscription)
+      : group_by_(by), subscription_(std::move(subscription)) {
     if (subscription_.empty()) routes_ = saved_routes(store).value_or(routes_);
   }
 
@@ -40,12 +40,12 @@ class Grouping {
     std::uint64_t hash = detail::fnv1a(subscription_);
     const auto mix = [&](std::string_view text) { hash = detail::fnv1a(text, hash) * detail::kFnvPrime; };
     mix(event.dead ? "dead" : "");
-    if (by_.reason) mix(cause_);
-    if (by_.type) mix(event.event_type);
+    if (group_by_.reason) mix(cause_);
+    if (group_by_.type) mix(event.event_type);
     // A route's URL is left out, because it is often corrected before the group is retried.
     const std::size_t length = place < routes_.size() ? destination_.find('=') : destination_.size();
-    if (by_.destination) mix(std::string_view{destination_}.substr(0, length));
-    return hash << 3U | (by_.reason ? 1U : 0U) | (by_.type ? 2U : 0U) | (by_.destination ? 4U : 0U);
+    if (group_by_.destination) mix(std::string_view{destination_}.substr(0, length));
+    return hash << 3U | (group_by_.reason ? 1U : 0U) | (group_by_.type ? 2U : 0U) | (group_by_.destination ? 4U : 0U);
   }
 
   /// Adds the event that key_of() saw last.
@@ -66,11 +66,11 @@ class Grouping {
  private:
   static void add_value(GroupValues& values, std::string_view value) {
     if (values.some.contains(value)) return;
-    values.more = values.some.size() == kValuesOfGroup;
+    values.more = values.some.size() == kMaxValuesPerGroup;
     if (!values.more) values.some.emplace(value);
   }
 
-  GroupBy by_;
+  GroupBy group_by_;
   std::string subscription_;
   std::vector<RouteState> routes_;
   std::optional<std::string> topic_;
@@ -110,7 +110,8 @@ void search_group(const SearchTerm::Input& input) {
   if (!subscription.empty()) search.set_subscription(input.store, std::string{subscription});
   search.routes_only = subscription.empty();
   search.keep_only({Status::failed});
-  Grouping grouping(input.store, {(*key & 1U) != 0, (*key & 2U) != 0, (*key & 4U) != 0}, std::string{subscription});
+  FailureGrouper grouping(input.store, {(*key & 1U) != 0, (*key & 2U) != 0, (*key & 4U) != 0},
+                          std::string{subscription});
   search.tests.emplace_back(
       [key, grouping](const EventSummary& event) mutable { return grouping.key_of(event) == key; });
 }
@@ -142,7 +143,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
     result.others = 0;
     for (const std::string& subscription : sources) {
       search.subscription = subscription;
-      admin::Grouping grouping(store, by, subscription);
+      admin::FailureGrouper grouping(store, by, subscription);
       scan_search(access, search, {std::numeric_limits<std::int32_t>::max(), false, {}, false},
                   [&](const EventSummary& event) {
                     if (!search.passes(event)) return true;

@@ -36,7 +36,7 @@ bool has_due_events(admin::StoreInspector& inspector) {
 }
 
 /// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them.
-void find_unserved(admin::StoreInspector& inspector, const StoreCounts& counts, StoreHealth& health) {
+void mark_destinations_without_relay(admin::StoreInspector& inspector, const StoreCounts& counts, StoreHealth& health) {
   const std::vector<ListedRelay>& relays = inspector.relays();
   const bool serves_subscriptions = inspector.is_served(nullptr);
   const auto is_unserved = [&](const RouteState& route) { return !inspector.is_served(&route); };
@@ -67,7 +67,7 @@ void find_unserved(admin::StoreInspector& inspector, const StoreCounts& counts, 
 }
 
 /// Adds `not_due` for each route that has events at the front of the backlog, none of which is due.
-void add_waits_for_time(admin::StoreInspector& inspector, StoreHealth& health) {
+void add_not_due_problems(admin::StoreInspector& inspector, StoreHealth& health) {
   std::vector<Timestamp> first_due(health.routes.size(), Timestamp::max());
   for (const Event& event : inspector.sample()) {
     const std::size_t at = first_match(inspector.routes(), event.publish_channel, event.topic);
@@ -98,7 +98,7 @@ void find_oldest_events(admin::StoreInspector& inspector, Timestamp oldest, Stor
   }
 }
 
-bool is_about(const Problem& problem, const DestinationHealth& destination) {
+bool concerns_destination(const Problem& problem, const DestinationHealth& destination) {
   return problem.destination && problem.destination->key == destination.key &&
          problem.destination->is_subscription == destination.is_subscription;
 }
@@ -109,7 +109,7 @@ void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
   if constexpr (kWithSubscriptions) {
     std::map<std::string_view, const DestinationHealth*> by_name;
     for (const DestinationHealth& one : health.subscriptions) by_name.emplace(one.name, &one);
-    for (const subscribed::Condition& condition : subscribed::read_conditions(store))
+    for (const subscribed::Condition& condition : subscribed::inspect_subscriptions(store))
       if (const auto its = by_name.find(condition.stats.subscription.name); its != by_name.end())
         inspector.add_holdups(condition, *its->second, health.problems);
   }
@@ -117,16 +117,16 @@ void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
 
 /// Adds `suspect` for destinations at which the same events have been failing for a while. A destination counts as
 /// `failing` only after three different events have failed, which may never happen with little traffic.
-void add_suspects(IEventRepository& store, Timestamp now, StoreHealth& health) {
-  std::optional<NotedOutages> noted;
+void add_suspect_destinations(IEventRepository& store, Timestamp now, StoreHealth& health) {
+  std::optional<StoredOutages> noted;
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
       if (one.status != DestinationStatus::up || age_of(one.oldest.value_or(now), now) < kSuspectAfter) continue;
-      if (!noted) noted = edit_outages(store, [](NotedOutages& /*only read*/) {});
+      if (!noted) noted = edit_outages(store, [](StoredOutages& /*only read*/) {});
       const std::string key = one.is_subscription ? Outage::key_of_subscription(one.key)
                                                   : Outage::key_of_route(RoutePattern::parse(one.key));
       Timestamp since = now;
-      for (const UnitRun& unit : noted_runs(*noted, key)) since = std::min(since, unit.run.since);
+      for (const EndpointFailureRun& unit : stored_failure_runs(*noted, key)) since = std::min(since, unit.run.since);
       if (now - since < kSuspectAfter) continue;
       Problem& problem = health.problems.emplace_back(Problem{Problem::Kind::suspect, one.name, one, since});
       (one.is_subscription ? problem.deliveries : problem.events) = one.backlog;
@@ -280,21 +280,22 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
     health.routes.push_back(admin::destination_of(route, backlog[health.routes.size()], now));
   for (const SubscriptionStats& one : counts.subscriptions) health.subscriptions.push_back(destination_of(one));
 
-  find_unserved(inspector, counts, health);
+  mark_destinations_without_relay(inspector, counts, health);
   add_lost_and_failing_relays(inspector.relays(), health.problems);
   add_conflicts(inspector.relays(), health.problems);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
       if (std::optional<Problem> outage = admin::outage_of(one, now)) health.problems.push_back(*std::move(outage));
-      if (std::optional<Explanation> rate = admin::rate_of(one, false)) health.waits.push_back(*std::move(rate));
+      if (std::optional<Explanation> rate = admin::explain_rate_limit(one, false))
+        health.waits.push_back(*std::move(rate));
     }
   if (!health.routes.empty()) {
     inspector.add_holdups(health.routes, health.problems);
-    add_waits_for_time(inspector, health);
+    add_not_due_problems(inspector, health);
     if (counts.backlog.oldest) find_oldest_events(inspector, *counts.backlog.oldest, health);
   }
   add_holdups_of_subscriptions(store, inspector, health);
-  add_suspects(store, now, health);
+  add_suspect_destinations(store, now, health);
   for (Problem& problem : overdue_problems(health, kOverdueAfter, now)) health.problems.push_back(std::move(problem));
   if (health.unroutable > 0U)
     health.problems.push_back(
@@ -316,7 +317,8 @@ std::vector<Explanation> explain_destination(const StoreHealth& health, const De
   for (const auto* list : {&health.problems, &health.waits})
     for (const Explanation& one : *list) {
       const bool is_unserved = one.kind == Problem::Kind::no_relay && destination.status == DestinationStatus::no_relay;
-      if (is_about(one, destination) || is_unserved || one.kind == Problem::Kind::table) explanations.push_back(one);
+      if (concerns_destination(one, destination) || is_unserved || one.kind == Problem::Kind::table)
+        explanations.push_back(one);
     }
   return explanations;
 }

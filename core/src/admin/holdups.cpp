@@ -1,3 +1,7 @@
+// Works out why events are not being delivered, for health reports and for the explanation of one event. A "holdup" is
+// such a reason, for example an earlier event of the same aggregate that is dead, or a lease whose relay is gone. Only
+// a sample from the front of the backlog is examined.
+
 #include "admin/holdups.hpp"
 
 #include <algorithm>
@@ -22,17 +26,19 @@ using Kind = Problem::Kind;
 constexpr Duration kRecentDelivery = std::chrono::seconds{10};
 constexpr std::size_t kRowsBeforeBacklog = 100;
 constexpr std::size_t kPredecessorsRead = 20;
-constexpr std::size_t kMostAggregatesAsked = 50;
+constexpr std::size_t kMaxAggregatesQueried = 50;
 
-std::string title_of(const DestinationHealth& one) { return (one.is_subscription ? "subscription " : "") + one.name; }
+std::string destination_title(const DestinationHealth& one) {
+  return (one.is_subscription ? "subscription " : "") + one.name;
+}
 
-bool waits_for_dead(const RouteState& route) {
+bool is_blocked_by_dead_events(const RouteState& route) {
   return route.ordering == Ordering::aggregate && route.dead_head == DeadHead::block;
 }
 
 /// Counts one event towards the problem of the same kind, destination and lease holder, which is added if there is none
 /// yet.
-void tally(Problem one, const DestinationHealth& destination, std::vector<Problem>& problems) {
+void count_towards_problem(Problem one, const DestinationHealth& destination, std::vector<Problem>& problems) {
   const auto known = std::find_if(problems.begin(), problems.end(), [&](const Problem& other) {
     return other.kind == one.kind && other.name == destination.name && other.holder == one.holder;
   });
@@ -47,7 +53,7 @@ void tally(Problem one, const DestinationHealth& destination, std::vector<Proble
 void reword_for_all_events(Problem& problem, const DestinationHealth& destination) {
   const bool is_one = problem.events + problem.deliveries == 1;
   problem.detail = (problem.is_sampled ? "at least " : "") + backlog_text(problem.events, problem.deliveries) +
-                   " for " + title_of(destination) + (is_one ? " is " : " are ") +
+                   " for " + destination_title(destination) + (is_one ? " is " : " are ") +
                    (problem.kind == Kind::blocked ? "blocked" : "held up") + (is_one ? ": it " : "; the first ") +
                    problem.detail.substr(problem.detail.find(' ') + 1);
 }
@@ -55,8 +61,8 @@ void reword_for_all_events(Problem& problem, const DestinationHealth& destinatio
 /// Returns how many aggregates may be queried for blocked events outside the sample. While the store has postponed its
 /// index by aggregate, each such query would read the whole backlog. None is needed then, because the blocked events
 /// that a relay has reached are few, and so are in the sample.
-std::size_t aggregates_to_ask(IEventRepository& store) {
-  return detail::has_deferred_index(store) ? 0 : kMostAggregatesAsked;
+std::size_t max_aggregates_to_query(IEventRepository& store) {
+  return detail::has_deferred_index(store) ? 0 : kMaxAggregatesQueried;
 }
 
 }  // namespace
@@ -67,7 +73,7 @@ StoreInspector::StoreInspector(IEventRepository& store, std::vector<RouteState> 
 }
 
 const std::vector<Event>& StoreInspector::sample() {
-  if (!sample_) sample_ = store_.sample_backlog(kBacklogSampled);
+  if (!sample_) sample_ = store_.sample_backlog(kBacklogSampleSize);
   return *sample_;
 }
 
@@ -237,20 +243,21 @@ Explanation StoreInspector::explain_order(const Event& predecessor) const {
 // Dead events are not in the sample. To list them, a store must read all events that wait for a retry. Where those are
 // many, it is asked about a few aggregates instead.
 std::vector<Event> StoreInspector::dead_heads(bool& may_lack_some) {
-  if (sample().empty() || std::none_of(routes_.begin(), routes_.end(), waits_for_dead)) return {};
+  if (sample().empty() || std::none_of(routes_.begin(), routes_.end(), is_blocked_by_dead_events)) return {};
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
   const auto retried = static_cast<std::size_t>(std::count_if(sample().begin(), sample().end(), is_failed));
   EventFilter filter;
   filter.statuses = {Status::failed};
   filter.dead = true;
-  const bool are_many_retried = sample().size() >= kBacklogSampled && retried > kBacklogSampled / 2;
+  const bool are_many_retried = sample().size() >= kBacklogSampleSize && retried > kBacklogSampleSize / 2;
   std::vector<Event> dead;
-  if (!are_many_retried) dead = store_.query(filter, {kBacklogSampled, false, {}, false});
-  may_lack_some = are_many_retried || dead.size() == kBacklogSampled;
-  std::size_t queries_left = may_lack_some ? aggregates_to_ask(store_) : 0;
+  if (!are_many_retried) dead = store_.query(filter, {kBacklogSampleSize, false, {}, false});
+  may_lack_some = are_many_retried || dead.size() == kBacklogSampleSize;
+  std::size_t queries_left = may_lack_some ? max_aggregates_to_query(store_) : 0;
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
-    if (queries_left == 0 || route == nullptr || !waits_for_dead(*route) || !is_claimable(event, now_)) continue;
+    if (queries_left == 0 || route == nullptr || !is_blocked_by_dead_events(*route) || !is_claimable(event, now_))
+      continue;
     --queries_left;
     if (std::optional<Event> head = predecessor_of(event, *route); head && is_dead(*head))
       dead.push_back(*std::move(head));
@@ -265,10 +272,10 @@ std::vector<Event> StoreInspector::retried_beyond_sample() {
   EventFilter filter;
   filter.statuses = {Status::failed};
   filter.dead = false;
-  return store_.query(filter, {kMostAggregatesAsked, false, {}, false});
+  return store_.query(filter, {kMaxAggregatesQueried, false, {}, false});
 }
 
-std::vector<Event> StoreInspector::blocked_behind(const Event& head) {
+std::vector<Event> StoreInspector::events_blocked_behind(const Event& head) {
   EventFilter filter = unfinished_events();
   filter.aggregate_type = head.aggregate_type;
   filter.aggregate_id = head.aggregate_id;
@@ -276,7 +283,7 @@ std::vector<Event> StoreInspector::blocked_behind(const Event& head) {
   std::erase_if(events, [&](const Event& one) {
     const RouteState* route = route_of(one);
     return route == nullptr || !is_claimable(one, now_) ||
-           (is_dead(head) ? !waits_for_dead(*route) : route->ordering != Ordering::aggregate);
+           (is_dead(head) ? !is_blocked_by_dead_events(*route) : route->ordering != Ordering::aggregate);
   });
   return events;
 }
@@ -294,7 +301,8 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
   std::vector<Problem> found;
   const auto count = [&](const Event& event, std::optional<Explanation> holdup) {
     if (!holdup || !is_fault(holdup->kind)) return;
-    tally(*std::move(holdup), destinations[static_cast<std::size_t>(route_of(event) - routes_.data())], found);
+    count_towards_problem(*std::move(holdup), destinations[static_cast<std::size_t>(route_of(event) - routes_.data())],
+                          found);
   };
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
@@ -305,8 +313,8 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
       if (event.lock_until > now_) count(event, explain_lease(event));  // Any relay takes back one that has run out.
       continue;
     }
-    const bool is_behind_dead =
-        state_of_aggregate.dead != nullptr && state_of_aggregate.dead->id < event.id && waits_for_dead(*route);
+    const bool is_behind_dead = state_of_aggregate.dead != nullptr && state_of_aggregate.dead->id < event.id &&
+                                is_blocked_by_dead_events(*route);
     const Event* head = is_behind_dead                           ? state_of_aggregate.dead
                         : route->ordering == Ordering::aggregate ? state_of_aggregate.waiting
                                                                  : nullptr;
@@ -314,17 +322,17 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
     count(event, head != nullptr ? explain_order(*head) : explain_partition(event, *route));
   }
   // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.
-  const bool is_full = sample().size() >= kBacklogSampled;
+  const bool is_full = sample().size() >= kBacklogSampleSize;
   const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
   std::size_t queries_left =
-      is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? aggregates_to_ask(store_) : 0;
+      is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? max_aggregates_to_query(store_) : 0;
   const std::vector<Event> retried = queries_left > 0 ? retried_beyond_sample() : std::vector<Event>{};
   for (const std::vector<Event>* heads : {&dead, &sample(), &retried})
     for (const Event& head : *heads) {
       if (queries_left == 0 || head.publish_status != Status::failed || !blocks(head)) continue;
       if (std::exchange(aggregates[{head.aggregate_type, head.aggregate_id}].is_counted, true)) continue;
       --queries_left;
-      for (const Event& event : blocked_behind(head)) count(event, explain_order(head));
+      for (const Event& event : events_blocked_behind(head)) count(event, explain_order(head));
     }
   for (Problem& problem : found) {
     problem.is_sampled = is_full || (problem.kind == Kind::blocked && may_lack_dead);
@@ -404,14 +412,14 @@ std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now) {
   return problem;
 }
 
-std::optional<Explanation> rate_of(const DestinationHealth& one, bool is_for_event) try {
+std::optional<Explanation> explain_rate_limit(const DestinationHealth& one, bool is_for_event) try {
   if (one.rate.empty()) return std::nullopt;
   const double seconds = static_cast<double>(one.backlog) / RateLimit::parse(one.rate).per_second();
   if (!is_for_event && seconds <= 1) return std::nullopt;
   Explanation rate{Kind::rate, one.name, one};
   (one.is_subscription ? rate.deliveries : rate.events) = one.backlog;
   rate.reason = one.rate;
-  rate.detail = title_of(one) + " takes at most " + one.rate;
+  rate.detail = destination_title(one) + " takes at most " + one.rate;
   if (!is_for_event)
     rate.detail += ", so its backlog needs " + format_age(std::chrono::seconds{std::llround(seconds)}) + " or more";
   return rate;
@@ -454,7 +462,7 @@ std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<Rou
   inspector.add_holdups(destinations, problems);
   if constexpr (kWithSubscriptions)
     if (has_readable_subscriptions(store))
-      for (const subscribed::Condition& one : subscribed::read_conditions(store))
+      for (const subscribed::Condition& one : subscribed::inspect_subscriptions(store))
         inspector.add_holdups(one, waybill::destination_of(one.stats), problems);
   return problems;
 }
@@ -470,6 +478,6 @@ std::string failures_text(const Event& event) {
          (event.max_retry_count == 1 ? " time" : " times");
 }
 
-std::string with_cure(const Problem& problem) { return problem.detail + " -> " + cure_for(problem); }
+std::string problem_text_with_advice(const Problem& problem) { return problem.detail + " -> " + cure_for(problem); }
 
 }  // namespace waybill::admin

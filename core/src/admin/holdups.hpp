@@ -17,7 +17,7 @@ struct Condition;
 namespace waybill::admin {
 
 /// The size of a sample of the backlog: this many events of each kind are read from its front.
-inline constexpr std::size_t kBacklogSampled = 1000;
+inline constexpr std::size_t kBacklogSampleSize = 1000;
 
 /// What a store says about its routes, its relays and the front of its backlog, with the questions that can be answered
 /// from that. Thread-confined.
@@ -72,7 +72,7 @@ class StoreInspector {
   [[nodiscard]] std::vector<Event> dead_heads(bool& may_lack_some);
   [[nodiscard]] std::vector<Event> retried_beyond_sample();
   /// Returns the first events of the head's aggregate that could be delivered if `head` did not block them.
-  [[nodiscard]] std::vector<Event> blocked_behind(const Event& head);
+  [[nodiscard]] std::vector<Event> events_blocked_behind(const Event& head);
   [[nodiscard]] const std::vector<PartitionLease::Holder>& partition_holders(const RouteState& route);
 
   IEventRepository& store_;
@@ -91,7 +91,7 @@ class StoreInspector {
 [[nodiscard]] std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now);
 /// Returns the explanation `rate` if the destination has a rate limit. Unless `is_for_event` is set, it does so only if
 /// the backlog needs more than a second at that rate.
-[[nodiscard]] std::optional<Explanation> rate_of(const DestinationHealth& one, bool is_for_event);
+[[nodiscard]] std::optional<Explanation> explain_rate_limit(const DestinationHealth& one, bool is_for_event);
 [[nodiscard]] Problem unroutable_problem(std::uint64_t events, const std::vector<ChannelBacklog>& backlog,
                                          const RouteFilter& routes, bool is_sampled);
 [[nodiscard]] Problem table_problem(const Finding& finding);
@@ -103,6 +103,6 @@ class StoreInspector {
 /// Returns a text like `failed 1 of 5 times`.
 [[nodiscard]] std::string failures_text(const Event& event);
 /// Returns the problem's description and the advice on how to fix it, in one line.
-[[nodiscard]] std::string with_cure(const Problem& problem);
+[[nodiscard]] std::string problem_text_with_advice(const Problem& problem);
 
 }  // namespace waybill::admin

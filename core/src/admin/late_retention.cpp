@@ -1,3 +1,6 @@
+// Detects that retention has stopped working, by looking for finished events that should long have been archived or
+// purged. It also stores the error of a failed maintenance pass, to explain such a finding.
+
 #include "admin/late_retention.hpp"
 
 #include <algorithm>
@@ -27,9 +30,9 @@ constexpr std::size_t kRowsSampledAfterFailure = 5000;
 /// Returns how much longer than `age` an event may stay before it counts as overdue. Working maintenance can be late by
 /// a tenth of the age between two passes, and by another tenth for rows that were locked. The minimum lets it catch up
 /// after a burst or a restart.
-Duration grace_for(Duration age) { return std::max<Duration>(age / 4, std::chrono::minutes{10}); }
+Duration retention_grace_period(Duration age) { return std::max<Duration>(age / 4, std::chrono::minutes{10}); }
 
-bool is_within(const nlohmann::json& failure, Duration period, Timestamp now) {
+bool has_failed_within(const nlohmann::json& failure, Duration period, Timestamp now) {
   const std::optional<Timestamp> time = time_at(failure, "time");
   return time && std::chrono::abs(now - *time) < period;
 }
@@ -42,7 +45,7 @@ void note_failed_pass(IEventRepository& store, const Retention& retention, std::
   const std::string text = utf8::for_message(error, kLongestPassError);
   const auto age = [](std::optional<Duration> one) { return one ? format_duration(*one) : std::string{}; };
   edit_json_note(store, notes::kFailedPass, [&](nlohmann::json& failure) {
-    if (text_at(failure, "error") == text && is_within(failure, kRenewPassErrorEvery, now)) return;
+    if (text_at(failure, "error") == text && has_failed_within(failure, kRenewPassErrorEvery, now)) return;
     failure = json_object({{"time", now},
                            {"error", text},
                            {"archive_after", age(retention.archive_after)},
@@ -56,7 +59,7 @@ std::optional<Problem> find_late_retention(IEventRepository& store, const StoreR
   auto* const rows = dynamic_cast<detail::IOverdueRows*>(store.care());
   if (rows == nullptr) return std::nullopt;
   nlohmann::json failure = read_json_note(store, notes::kFailedPass);
-  const bool has_failed = is_within(failure, kPassErrorLifetime, now);
+  const bool has_failed = has_failed_within(failure, kPassErrorLifetime, now);
   if (!has_failed) failure = nullptr;
   // A process may have its ages only as flags. The store learns of those only from the record of a failed pass.
   const Retention retention = retention_by(
@@ -66,7 +69,7 @@ std::optional<Problem> find_late_retention(IEventRepository& store, const StoreR
     const bool purges = removal == Removal::purge;
     const std::optional<Duration> age = purges ? retention.purge_after : retention.archive_after;
     if (!age || *age >= now.time_since_epoch()) continue;
-    const Duration limit = *age + grace_for(*age);
+    const Duration limit = *age + retention_grace_period(*age);
     const std::size_t overdue =
         rows->sample_overdue(removal, now - limit, has_failed ? kRowsSampledAfterFailure : kRowsSampled);
     if (overdue == 0) continue;

@@ -35,14 +35,14 @@ class ManualChange {
         change_(change),
         request_(request),
         subscription_(request.search.subscription),
-        is_part_(is_part) {
-    if (change == Change::cancel && !request.dry_run && !is_part) watch_.emplace(store_, subscription_);
+        is_one_of_many_subscriptions_(is_part) {
+    if (change == Change::cancel && !request.dry_run && !is_part) cancel_watch_.emplace(store_, subscription_);
     if (request.again) routes_ = saved_routes(store_).value_or(routes_);
   }
 
   ChangeResult run() {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
-    if (!request_.dry_run && !is_part_ &&
+    if (!request_.dry_run && !is_one_of_many_subscriptions_ &&
         (!subscription_.empty() || !request_.search.tests.empty() || change_ == Change::send)) {
       EventFilter none;
       none.ids.emplace();
@@ -53,8 +53,9 @@ class ManualChange {
       (void)change(none, 1);
     }
     for (const std::string& number : request_.numbers)
-      if (std::string why = by_number(number); !why.empty()) result_.refused.emplace_back(number, std::move(why));
-    if (request_.numbers.empty()) by_search(request_.search);
+      if (std::string why = apply_by_event_number(number); !why.empty())
+        result_.refused.emplace_back(number, std::move(why));
+    if (request_.numbers.empty()) apply_by_search(request_.search);
     if constexpr (kWithSubscriptions) {
       try {  // Deliveries are cancelled with their events, so that counts are right while no relay runs.
         if (change_ == Change::cancel && subscription_.empty() && !request_.dry_run && result_.changed > 0)
@@ -63,12 +64,12 @@ class ManualChange {
         // The events are cancelled, and the next relay does the rest.
       }
     }
-    if (watch_) refuse_late();
+    if (cancel_watch_) report_late_cancels();
     return std::move(result_);
   }
 
  private:
-  [[nodiscard]] StatusSet from() const {
+  [[nodiscard]] StatusSet source_statuses() const {
     if (change_ != Change::send) return transition(change_ == Change::retry ? Command::requeue : Command::cancel).from;
     if (!request_.again) return {Status::pending, Status::failed};
     return {Status::pending, Status::failed, Status::succeeded, Status::cancelled};
@@ -79,7 +80,7 @@ class ManualChange {
     if (change_ == Change::send) return store_.make_due(filter, limit);
     const bool retries = change_ == Change::retry;
     if constexpr (kWithSubscriptions) {
-      if (is_part_ && filter.ids)
+      if (is_one_of_many_subscriptions_ && filter.ids)
         return retries ? access_.requeue(subscription_, *filter.ids)
                        : access_.cancel(subscription_, *filter.ids, request_.reason);
       if (Subscriptions all{store_}; !subscription_.empty())
@@ -99,16 +100,16 @@ class ManualChange {
 
   /// Works like apply() for a filter that allows only these ids. Returns false if it has changed nothing that it tried.
   bool apply_to(EventFilter filter, std::vector<std::int64_t> ids) {
-    if (watch_) cancel_taken(filter, watch_->before(ids));
+    if (cancel_watch_) cancel_leased_deliveries(filter, cancel_watch_->before(ids));
     if (ids.empty()) return true;
     if (filter.ids) filter.ids = ids;
     if (!apply(filter, ids.size())) return false;
-    if (watch_) watch_->after(ids);
+    if (cancel_watch_) cancel_watch_->after(ids);
     return true;
   }
 
   /// Deliveries that a relay has taken are cancelled too, so that those which it gives back or fails to deliver end.
-  void cancel_taken([[maybe_unused]] EventFilter filter, const std::vector<std::int64_t>& ids) {
+  void cancel_leased_deliveries([[maybe_unused]] EventFilter filter, const std::vector<std::int64_t>& ids) {
     if (ids.empty()) return;
     if constexpr (kWithSubscriptions) {
       filter.ids = ids;
@@ -116,16 +117,16 @@ class ManualChange {
     }
   }
 
-  void refuse_late() {
-    for (CancelWatch::Late& late : watch_->finish()) {
+  void report_late_cancels() {
+    for (CancelWatch::Late& late : cancel_watch_->finish()) {
       if (late.is_counted && result_.changed > 0) --result_.changed;
       result_.refused.emplace_back(std::move(late.event_no), "too late: " + late.why);
     }
   }
 
   /// Returns whether the search may cancel events that a relay has taken without a claim.
-  [[nodiscard]] bool needs_watch(const EventFilter& filter) const {
-    return watch_ && store_.write_once_table() != nullptr && filter.dead != true &&
+  [[nodiscard]] bool needs_cancel_watch(const EventFilter& filter) const {
+    return cancel_watch_ && store_.write_once_table() != nullptr && filter.dead != true &&
            std::find(filter.statuses.begin(), filter.statuses.end(), Status::pending) != filter.statuses.end();
   }
 
@@ -161,7 +162,7 @@ class ManualChange {
 
   /// Their route would only finish such events once more, so they are queued for the subscriptions that had them.
   /// Counts and returns those that any subscription will get.
-  std::set<std::int64_t> hand_over_again([[maybe_unused]] std::span<const Event> events) {
+  std::set<std::int64_t> requeue_for_subscriptions([[maybe_unused]] std::span<const Event> events) {
     std::set<std::int64_t> queued;
     if constexpr (kWithSubscriptions) {
       if (events.empty() || !has_readable_subscriptions(store_)) return queued;
@@ -179,7 +180,7 @@ class ManualChange {
   }
 
   /// Returns why the event is not changed, or "" if it is.
-  std::string by_number(const std::string& number) {
+  std::string apply_by_event_number(const std::string& number) {
     Search search{.subscription = subscription_};
     search.filter.event_no = number;
     const auto event = state_of(search);
@@ -189,11 +190,12 @@ class ManualChange {
     if (change_ != Change::cancel && event->event_type == kUnreadableType) return kUnreadableRefusal;
     if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
       if (std::string why = expire_future_lease(search, *event); !why.empty()) return why;
-    } else if (!from().contains(event->publish_status)) {
+    } else if (!source_statuses().contains(event->publish_status)) {
       return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " + status_in_words(*event) +
              (change_ == Change::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
-    if (is_handed_over(routes_, *event)) return hand_over_again({&*event, 1}).empty() ? kNoRecipientRefusal : "";
+    if (is_handed_over(routes_, *event))
+      return requeue_for_subscriptions({&*event, 1}).empty() ? kNoRecipientRefusal : "";
     // An event that is delivered meanwhile must not go out again.
     if (change_ == Change::send) search.filter.statuses = {event->publish_status};
     if (apply_to(search.filter, {event->id})) return {};
@@ -205,11 +207,11 @@ class ManualChange {
 
   /// Returns how many events the change can apply to. The loop needs this bound, since a relay may fail a retried event
   /// again at once.
-  std::size_t upper_bound() {
+  std::size_t max_affected_events() {
     const Stats stats = store_.stats({});
     std::size_t bound = 0;
     for (const Status status : kAllStatuses)
-      if (from().contains(status)) bound += static_cast<std::size_t>(stats.of(status));
+      if (source_statuses().contains(status)) bound += static_cast<std::size_t>(stats.of(status));
     return bound;
   }
 
@@ -225,13 +227,13 @@ class ManualChange {
         handed_over.push_back(event);
       else if (event.publish_status != Status::pending || !is_due(event, now))
         filter.ids->push_back(event.id);
-    const std::set<std::int64_t> queued = hand_over_again(handed_over);
+    const std::set<std::int64_t> queued = requeue_for_subscriptions(handed_over);
     for (const Event& event : handed_over)
       if (!queued.contains(event.id)) result_.refused.emplace_back(event.event_no, kNoRecipientRefusal);
   }
 
   /// Returns the first matching events that merely wrap an unreadable message, and so must not be sent.
-  std::vector<Event> wrappers(EventFilter filter, std::size_t limit) {
+  std::vector<Event> unreadable_message_events(EventFilter filter, std::size_t limit) {
     if (change_ == Change::cancel || !subscription_.empty() ||
         (filter.event_type && filter.event_type != kUnreadableType))
       return {};
@@ -239,19 +241,19 @@ class ManualChange {
     return store_.query(filter, {limit, false, {}, false});
   }
 
-  void leave_out_wrappers(EventFilter& filter) {
-    for (const Event& event : wrappers(filter, filter.ids->size()))
+  void exclude_unreadable_message_events(EventFilter& filter) {
+    for (const Event& event : unreadable_message_events(filter, filter.ids->size()))
       if (std::erase(*filter.ids, event.id) != 0) result_.refused.emplace_back(event.event_no, kUnreadableRefusal);
   }
 
-  void by_search(Search search) {
-    search.keep_only(from());
-    const bool has_wrappers = !wrappers(search.filter, 1).empty();
+  void apply_by_search(Search search) {
+    search.keep_only(source_statuses());
+    const bool has_wrappers = !unreadable_message_events(search.filter, 1).empty();
     // An event that was sent still matches, so each is visited once by its id.
     const bool is_plain =
         !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send && !has_wrappers;
-    const std::size_t limit = is_plain && !request_.limit ? upper_bound() : request_.limit.value_or(SIZE_MAX);
-    if (is_plain && !needs_watch(search.filter)) {
+    const std::size_t limit = is_plain && !request_.limit ? max_affected_events() : request_.limit.value_or(SIZE_MAX);
+    if (is_plain && !needs_cancel_watch(search.filter)) {
       while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
       }
       return;
@@ -265,7 +267,7 @@ class ManualChange {
         const auto part = rest.first(std::min(rest.size(), request_.batch));
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
-        if (has_wrappers) leave_out_wrappers(filter);
+        if (has_wrappers) exclude_unreadable_message_events(filter);
         if (change_ == Change::send && !filter.ids->empty()) narrow_for_sending(filter);
         apply_to(filter, *filter.ids);
       }
@@ -279,10 +281,10 @@ class ManualChange {
   Change change_;
   const ChangeRequest& request_;
   const std::string& subscription_;
-  bool is_part_;
+  bool is_one_of_many_subscriptions_;
   std::vector<RouteState> routes_;  ///< They are read only for ChangeRequest::again.
   ChangeResult result_;
-  std::optional<CancelWatch> watch_;
+  std::optional<CancelWatch> cancel_watch_;
 };
 
 /// Retries or cancels the deliveries of the events that a request names, after ManualChange has changed the events.
@@ -290,7 +292,7 @@ class DeliveryChange {
  public:
   /// Construct it before the events are changed, because it reads their present state.
   DeliveryChange(DeliveryAccess& access, Change change, const ChangeRequest& request)
-      : access_(access), cancels_(change == Change::cancel), request_(request) {
+      : access_(access), is_cancel_(change == Change::cancel), request_(request) {
     for (const std::string& number : request.numbers) {
       EventFilter filter;
       filter.event_no = number;
@@ -303,7 +305,7 @@ class DeliveryChange {
 
   void run(ChangeResult& result) {
     const bool writes = !request_.dry_run;
-    if (cancels_ && writes) access_.update();
+    if (is_cancel_ && writes) access_.update();
     const std::map<std::string, std::vector<std::int64_t>> chosen = choose(result);
     if (chosen.empty()) return;
     // A relay may take a delivery just before the change or release it just after, so the leases are read both times.
@@ -321,7 +323,7 @@ class DeliveryChange {
       const Event& event = events_.at(id);
       const auto is_its = [&](const auto& one) { return one.first == event.event_no; };
       // Drop the refusal of the event itself, unless it says that cancelling an unfinished event came too late.
-      if (!cancels_ || is_final(event.publish_status)) std::erase_if(result.refused, is_its);
+      if (!is_cancel_ || is_final(event.publish_status)) std::erase_if(result.refused, is_its);
       if (!taken.contains(id) || std::any_of(result.refused.begin(), result.refused.end(), is_its)) continue;
       result.refused.emplace_back(event.event_no,
                                   "too late: a relay has taken it for " + taken.at(id) + ", so it may arrive there");
@@ -334,7 +336,7 @@ class DeliveryChange {
   [[nodiscard]] bool is_selected(const Event& event, const DeliveryAccess::DeliverySummary& delivery) const {
     using State = Delivery::State;
     if (delivery.state == State::retrying || delivery.state == State::dead) return true;
-    if (!cancels_ || (delivery.state != State::waiting && delivery.state != State::behind)) return false;
+    if (!is_cancel_ || (delivery.state != State::waiting && delivery.state != State::behind)) return false;
     // The others are cancelled together with their event, and come back with it.
     return delivery.has_begun || event.publish_status != Status::pending || event.retry_count > 0;
   }
@@ -364,7 +366,7 @@ class DeliveryChange {
   }
 
   [[nodiscard]] std::map<std::int64_t, std::string> taken_deliveries() const {
-    if (!cancels_ || request_.dry_run) return {};
+    if (!is_cancel_ || request_.dry_run) return {};
     return subscribed::taken_deliveries(access_.store(), {});
   }
 
@@ -378,14 +380,14 @@ class DeliveryChange {
       std::vector<std::int64_t> late;
       for (const std::int64_t id : part) (taken.contains(id) ? late : early).push_back(id);
       if (!early.empty())
-        count += cancels_ ? access_.cancel(name, early, request_.reason) : access_.requeue(name, early);
+        count += is_cancel_ ? access_.cancel(name, early, request_.reason) : access_.requeue(name, early);
       if (!late.empty()) count += access_.cancel(name, late, request_.reason + kTooLateRemark);
     }
     return count;
   }
 
   DeliveryAccess& access_;
-  bool cancels_;
+  bool is_cancel_;
   const ChangeRequest& request_;
   std::map<std::int64_t, Event> events_;  ///< They are as they were before the change.
 };

@@ -22,8 +22,8 @@ namespace {
 using Input = SearchTerm::Input;
 
 // This keeps each request, and its snapshot, short.
-constexpr std::size_t kMostSearched = 1'000'000;
-constexpr std::size_t kMostPayloads = 10'000;
+constexpr std::size_t kMaxEventsSearched = 1'000'000;
+constexpr std::size_t kMaxPayloadsSearched = 10'000;
 constexpr std::size_t kMostPayloadBytes = std::size_t{64} << 20U;
 constexpr std::size_t kLongestPattern = 4000;  // No failure reason has more bytes.
 
@@ -46,28 +46,29 @@ class Patterns {
   }
 
   bool operator()(std::string_view text) {
-    lower_.assign(text);
-    for (char& c : lower_) c = to_lower(c);
-    return std::any_of(globs_.begin(), globs_.end(), [&](const std::string& glob) { return glob_match(glob, lower_); });
+    lower_case_buffer_.assign(text);
+    for (char& c : lower_case_buffer_) c = to_lower(c);
+    return std::any_of(globs_.begin(), globs_.end(),
+                       [&](const std::string& glob) { return glob_match(glob, lower_case_buffer_); });
   }
 
   bool operator()(std::string_view first, char between, std::string_view second) {
-    return (*this)(joined_.assign(first).append(1, between).append(second));
+    return (*this)(joined_text_buffer_.assign(first).append(1, between).append(second));
   }
 
  private:
   std::vector<std::string> globs_;
-  std::string lower_;  // Both buffers are kept from event to event, to save allocations.
-  std::string joined_;
+  std::string lower_case_buffer_;  // Both buffers are kept from event to event, to save allocations.
+  std::string joined_text_buffer_;
 };
 
 template <auto kField>
-void exactly(const Input& in) {
+void add_exact_condition(const Input& in) {
   in.search.filter.*kField = in.text;
 }
 
 template <auto kField>
-void time_bound(const Input& in) {
+void add_time_bound(const Input& in) {
   std::optional<Timestamp>& bound = in.search.filter.*kField;
   const Timestamp now = in.store.now();
   bound = in.syntax.read_time != nullptr ? in.syntax.read_time(in.text, now) : parse_time(in.text);
@@ -81,12 +82,12 @@ void add_pattern_test(const Input& in, bool anywhere, bool (*fits)(Patterns&, co
 }
 
 template <auto kField, bool kAnywhere = false>
-void field_like(const Input& in) {
+void add_field_pattern(const Input& in) {
   add_pattern_test(in, kAnywhere, [](Patterns& like, const EventSummary& event) { return like(event.*kField); });
 }
 
 template <auto kLeft, char kBetween, auto kRight>
-void pair_like(const Input& in) {
+void add_field_pair_pattern(const Input& in) {
   add_pattern_test(
       in, false, [](Patterns& like, const EventSummary& event) { return like(event.*kLeft, kBetween, event.*kRight); });
 }
@@ -151,8 +152,8 @@ void search_deliveries(const Input& in) {
 
 void add_ids_with_payload(DeliveryAccess& access, const Search& search, Patterns& like, std::set<std::int64_t>& ids) {
   Page page{.limit = 500, .newest_first = true, .after_id = {}, .max_bytes = kMostPayloadBytes / 16};
-  for (std::size_t count = 0, bytes = 0; count < kMostPayloads && bytes < kMostPayloadBytes;) {
-    page.limit = std::min(page.limit, kMostPayloads - count);
+  for (std::size_t count = 0, bytes = 0; count < kMaxPayloadsSearched && bytes < kMostPayloadBytes;) {
+    page.limit = std::min(page.limit, kMaxPayloadsSearched - count);
     const std::vector<Event> events = query_search(access, search, page);
     for (const Event& event : events) {
       bytes += event.event_payload.size();
@@ -182,14 +183,15 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, expired (the "
      "lease has run out), waiting (the backlog), retrying (failed, not dead)",
      [](const Input& in) { in.search.set_statuses(in.text); }},
-    {"event_no", "--event-no", "NUMBER", "the event with this number", exactly<&EventFilter::event_no>},
-    {"topic", "--topic", "TOPIC", "this topic", exactly<&EventFilter::topic>},
-    {"event_type", "--type", "TYPE", "this event type", exactly<&EventFilter::event_type>},
-    {"publish_channel", "--channel", "CHANNEL", "this channel", exactly<&EventFilter::publish_channel>},
-    {"aggregate_type", "--aggregate-type", "TYPE", "this aggregate type", exactly<&EventFilter::aggregate_type>},
-    {"aggregate_id", "--aggregate-id", "ID", "this aggregate id", exactly<&EventFilter::aggregate_id>},
+    {"event_no", "--event-no", "NUMBER", "the event with this number", add_exact_condition<&EventFilter::event_no>},
+    {"topic", "--topic", "TOPIC", "this topic", add_exact_condition<&EventFilter::topic>},
+    {"event_type", "--type", "TYPE", "this event type", add_exact_condition<&EventFilter::event_type>},
+    {"publish_channel", "--channel", "CHANNEL", "this channel", add_exact_condition<&EventFilter::publish_channel>},
+    {"aggregate_type", "--aggregate-type", "TYPE", "this aggregate type",
+     add_exact_condition<&EventFilter::aggregate_type>},
+    {"aggregate_id", "--aggregate-id", "ID", "this aggregate id", add_exact_condition<&EventFilter::aggregate_id>},
     {"aggregate", "--aggregate", "TYPE[/ID]", "this aggregate type, or this one aggregate", search_aggregate},
-    {"trace_id", "--trace", "ID", "this trace id", exactly<&EventFilter::trace_id>},
+    {"trace_id", "--trace", "ID", "this trace id", add_exact_condition<&EventFilter::trace_id>},
     {"subscription", "--subscription", "NAME",
      "this subscription's deliveries instead of the events; a delivery has its own status, failures and reason",
      [](const Input& in) { in.search.set_subscription(in.store, in.text); }},
@@ -200,38 +202,38 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"search", "--search", "TEXT",
      "text anywhere in the event number, type, aggregate, channel, topic, trace id or failure reason", search_anywhere},
     {"event_no_like", "--event-no-like", "PATTERNS", "event numbers that match these patterns",
-     field_like<&EventSummary::event_no>},
+     add_field_pattern<&EventSummary::event_no>},
     {"topic_like", "--topic-like", "PATTERNS",
      "topics that match these patterns: prefixes or globs in any letter case, such as 'order.,*.paid'",
-     field_like<&EventSummary::topic>},
+     add_field_pattern<&EventSummary::topic>},
     {"event_type_like", "--type-like", "PATTERNS", "event types that match these patterns",
-     field_like<&EventSummary::event_type>},
+     add_field_pattern<&EventSummary::event_type>},
     {"publish_channel_like", "--channel-like", "PATTERNS", "channels that match these patterns",
-     field_like<&EventSummary::publish_channel>},
+     add_field_pattern<&EventSummary::publish_channel>},
     {"destination_like", "--destination-like", "PATTERNS",
      "channel and topic, written as CHANNEL:TOPIC, match these patterns",
-     pair_like<&EventSummary::publish_channel, ':', &EventSummary::topic>},
+     add_field_pair_pattern<&EventSummary::publish_channel, ':', &EventSummary::topic>},
     {"aggregate_like", "--aggregate-like", "PATTERNS", "the aggregate's TYPE/ID matches these patterns",
-     pair_like<&EventSummary::aggregate_type, '/', &EventSummary::aggregate_id>},
+     add_field_pair_pattern<&EventSummary::aggregate_type, '/', &EventSummary::aggregate_id>},
     {"trace_id_like", "--trace-like", "PATTERNS", "trace ids that match these patterns",
-     field_like<&EventSummary::trace_id>},
+     add_field_pattern<&EventSummary::trace_id>},
     {"reason_like", "--reason-like", "TEXT", "text anywhere in the failure reason; may hold the wildcards * and ?",
-     field_like<&EventSummary::fail_reason, true>},
+     add_field_pattern<&EventSummary::fail_reason, true>},
     {"route", "--route", "ROUTE",
      "events whose first matching route has this pattern, name or URL; none: events that match no route", search_route},
     {"group", "--group", "ID", "events of the group with this id, from the first column of `list --group-by`",
      search_group},
     {"created_from", "--since", "TIME",
      "created at or after: 2026-11-30, '2026-11-30 17:38' (UTC), RFC 3339, or 2h for two hours ago",
-     time_bound<&EventFilter::created_from>},
+     add_time_bound<&EventFilter::created_from>},
     {"created_until", "--until", "TIME", "created before this time, written as for --since",
-     time_bound<&EventFilter::created_until>},
+     add_time_bound<&EventFilter::created_until>},
     {"min_retry_count", "--min-retries", "N", "failed at least N times", search_retries},
     {"in_payload", "--in-payload", "TEXT",
      "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", search_payloads},
 });
 
-FoundEvents find_in_one(DeliveryAccess& access, const Search& search, const Page& page) {
+FoundEvents find_without_merging_deliveries(DeliveryAccess& access, const Search& search, const Page& page) {
   Search chosen{search.filter, {}, search.subscription};
   FoundEvents found;
   if (!search.tests.empty()) found.next = find_ids(access, search, page, chosen.filter.ids.emplace());
@@ -243,7 +245,7 @@ FoundEvents find_in_one(DeliveryAccess& access, const Search& search, const Page
 /// Merges a subscription's dead deliveries into a page of events. The merged page ends where the earlier of the two
 /// ends, so that the next page skips nothing.
 void merge_deliveries(DeliveryAccess& access, const Search& search, const Page& page, FoundEvents& found) {
-  FoundEvents more = find_in_one(access, search, page);
+  FoundEvents more = find_without_merging_deliveries(access, search, page);
   const auto precedes = [&, tables = access.store().subscription_tables()](std::int64_t a, std::int64_t b) {
     return page.newest_first ? tables->is_before(b, a) : tables->is_before(a, b);
   };
@@ -289,7 +291,7 @@ std::optional<std::int64_t> find_ids(DeliveryAccess& access, const Search& searc
                                      std::vector<std::int64_t>& ids) {
   std::optional<std::int64_t> next;
   std::size_t looked = 0;
-  const std::size_t most = search.tests.empty() ? std::min(page.limit, kMostSearched) : kMostSearched;
+  const std::size_t most = search.tests.empty() ? std::min(page.limit, kMaxEventsSearched) : kMaxEventsSearched;
   scan_search(access, search, {most, page.newest_first, page.after_id, false}, [&](const EventSummary& event) {
     if (search.passes(event)) ids.push_back(event.id);
     if (++looked == most || ids.size() == page.limit) next = event.id;
@@ -378,7 +380,7 @@ void scan_search(IEventRepository& store, const Search& search, Page page, const
 
 FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page) {
   admin::DeliveryAccess access(store);
-  FoundEvents found = admin::find_in_one(access, search, page);
+  FoundEvents found = admin::find_without_merging_deliveries(access, search, page);
   if (search.with_deliveries && search.subscription.empty())
     found.handovers = admin::handovers_of(access, found.events);
   if (!search.with_deliveries || search.filter.dead != true || page.limit == 0) return found;

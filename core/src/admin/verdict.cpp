@@ -1,3 +1,6 @@
+// Turns the facts about a store's health into the verdict of `waybill check`. Each "measure" compares one figure or one
+// kind of problem with its thresholds, and the verdict has the level of the worst measure.
+
 #include "waybill/verdict.hpp"
 
 #include <algorithm>

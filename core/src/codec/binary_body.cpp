@@ -1,3 +1,6 @@
+// Lets an event carry a body that is not JSON, although its payload column must be. Such a "binary payload" is a JSON
+// object with two members: the content type, and the bytes in base64.
+
 #include "waybill/binary_body.hpp"
 
 #include <algorithm>
@@ -13,8 +16,8 @@ namespace waybill {
 namespace {
 
 constexpr std::string_view kBase64Digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-constexpr std::string_view kTypeMember = "waybill:datacontenttype";
-constexpr std::string_view kBytesMember = "data_base64";
+constexpr std::string_view kContentTypeMemberName = "waybill:datacontenttype";
+constexpr std::string_view kBase64MemberName = "data_base64";
 constexpr std::size_t kLongestContentType = 255;  // AMQP's limit
 
 constexpr auto kBase64Values = [] {
@@ -33,15 +36,16 @@ bool begins_like_binary_payload(std::string_view payload) {
     payload.remove_prefix(1);
     return true;
   };
-  return skip('{') && skip('"') && (payload.starts_with(kTypeMember) || payload.starts_with(kBytesMember));
+  return skip('{') && skip('"') &&
+         (payload.starts_with(kContentTypeMemberName) || payload.starts_with(kBase64MemberName));
 }
 
 /// Returns the JSON text of the two members, or nullopt if the payload has other members or fewer.
 std::optional<std::pair<std::string_view, std::string_view>> type_and_base64(std::string_view payload) {
   JsonFields fields = begins_like_binary_payload(payload) ? json_fields(payload, 3) : JsonFields{};
   if (fields.size() != 2) return std::nullopt;
-  if (fields[0].first == kBytesMember) std::swap(fields[0], fields[1]);
-  if (fields[0].first != kTypeMember || fields[1].first != kBytesMember) return std::nullopt;
+  if (fields[0].first == kBase64MemberName) std::swap(fields[0], fields[1]);
+  if (fields[0].first != kContentTypeMemberName || fields[1].first != kBase64MemberName) return std::nullopt;
   return std::pair{fields[0].second, fields[1].second};
 }
 
@@ -57,8 +61,8 @@ void require_content_type(std::string_view type) {
 std::string binary_payload(std::string_view content_type, std::string_view bytes) {
   require_content_type(content_type);
   JsonLine line{JsonLine::OnBadUtf8::strict, 64 + content_type.size() + bytes.size() / 3 * 4};
-  line.text(kTypeMember, content_type);
-  line.text(kBytesMember, base64_encode(bytes));
+  line.text(kContentTypeMemberName, content_type);
+  line.text(kBase64MemberName, base64_encode(bytes));
   return std::move(line).finish();
 }
 

@@ -1,3 +1,6 @@
+// Maps an event's headers to the attributes of a CloudEvent (its "envelope"). It also reads and writes the "receipt", a
+// text in a received event's `remark` column that names the store from which the event came.
+
 #include "codec/envelope.hpp"
 
 #include <algorithm>
@@ -36,7 +39,8 @@ bool is_own_content_type(std::string_view type) {
 
 /// Returns the member for a header that stands for a core attribute, or else nullptr. Id, source and type count only if
 /// their column was made from them, so that no header can make an event pass for another.
-std::optional<std::string>* core_place(const JsonMember& header, const EventContent& event, Envelope& envelope) {
+std::optional<std::string>* core_attribute_for_header(const JsonMember& header, const EventContent& event,
+                                                      Envelope& envelope) {
   const std::string& text = header.text;
   if (header.kind != JsonKind::string || !utf8_length(text)) return nullptr;
   if (header.key == "datacontenttype" && is_own_content_type(text)) return &envelope.datacontenttype;
@@ -59,7 +63,7 @@ bool may_be_extension(const JsonMember& header, const std::string& source) {
 }
 
 /// Converts the header to one of CloudEvents' types. Returns false if that has changed its value.
-bool give_type(JsonMember& header) {
+bool convert_to_cloudevents_type(JsonMember& header) {
   if (header.kind == JsonKind::string) {
     if (utf8_length(header.text)) return true;
     header.text = utf8::clip(header.text, header.text.size());
@@ -138,18 +142,18 @@ Envelope envelope_of(const EventContent& event) {
   std::vector<JsonMember> headers = stored_members(*event.event_headers).value_or(std::vector<JsonMember>{});
   std::set<std::string> names;
   for (JsonMember& header : headers) {
-    if (auto* place = core_place(header, event, envelope)) *place = header.text;
+    if (auto* place = core_attribute_for_header(header, event, envelope)) *place = header.text;
     names.insert(header.key);
   }
   const std::string& source = envelope.source ? *envelope.source : event.event_source;
   for (JsonMember& header : headers) {
-    if (core_place(header, event, envelope) != nullptr) continue;
+    if (core_attribute_for_header(header, event, envelope) != nullptr) continue;
     std::string name = in_lower_case(header.key);
     std::erase_if(name, [](char c) { return !is_alnum(c); });
     const bool is_renamed = name != header.key;
     header.key = std::move(name);
     const bool goes = may_be_extension(header, source) && (!is_renamed || names.insert(header.key).second);
-    if (!give_type(header) || is_renamed || !goes) envelope.exact = false;
+    if (!convert_to_cloudevents_type(header) || is_renamed || !goes) envelope.exact = false;
     if (goes) envelope.extensions.push_back(std::move(header));
   }
   return envelope;

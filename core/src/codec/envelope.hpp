@@ -1,4 +1,5 @@
 #pragma once
+// The mapping between an event's headers and the attributes of a CloudEvent (its "envelope").
 // Reading and writing CloudEvents share these rules for where an event keeps the attributes that have no column.
 
 #include <optional>

@@ -1,3 +1,5 @@
+// Small JSON utilities: validating a text, comparing two texts by value, and splitting an array into its elements.
+
 #include "waybill/json.hpp"
 
 #include "codec/json_object.hpp"

@@ -27,87 +27,90 @@ void put_code_point(std::string& text, unsigned point) {
 }
 
 /// Checks one text without recursion. Each step returns false when it has found a fault.
-class GrammarWalk {
+class JsonGrammarChecker {
  public:
-  GrammarWalk(std::string_view text, std::size_t deepest) : text_(text), deepest_(deepest) {}
+  JsonGrammarChecker(std::string_view text, std::size_t deepest) : text_(text), max_depth_(deepest) {}
 
   [[nodiscard]] std::optional<std::string> fault() {
-    while (value() && behind_value())
-      if (closers_.empty()) return std::nullopt;
-    return "not valid JSON at byte " + std::to_string(at_ + 1) + ": " + cause_;
+    while (value() && read_after_value())
+      if (closing_brackets_.empty()) return std::nullopt;
+    return "not valid JSON at byte " + std::to_string(position_ + 1) + ": " + error_text_;
   }
 
  private:
-  [[nodiscard]] char next() const { return at_ < text_.size() ? text_[at_] : '\0'; }
+  [[nodiscard]] char next() const { return position_ < text_.size() ? text_[position_] : '\0'; }
   bool skip(char wanted) {
     if (next() != wanted) return false;
-    ++at_;
+    ++position_;
     return true;
   }
-  void blanks() {
-    while (is_json_blank(next())) ++at_;
+  void skip_whitespace() {
+    while (is_json_blank(next())) ++position_;
   }
-  bool wrong(std::string_view cause) {
-    const std::string_view two = text_.substr(at_, 2);
+  bool fail_with(std::string_view cause) {
+    const std::string_view two = text_.substr(position_, 2);
     if (two == "//" || two == "/*" || two == "# ") cause = "a comment, which JSON does not have; remove it";
-    cause_ = at_ == text_.size() ? "it ends too early" : next() == '\0' ? "a NUL byte" : cause;
+    error_text_ = position_ == text_.size() ? "it ends too early" : next() == '\0' ? "a NUL byte" : cause;
     return false;
   }
 
   /// Reads to the end of the first scalar, or of the first empty array or object.
   bool value() {
-    for (blanks(); next() == '[' || next() == '{'; blanks()) {
-      if (closers_.size() == deepest_) return wrong("deeper than " + std::to_string(kMaxJsonDepth) + " levels");
-      const char closer = text_[at_++] == '[' ? ']' : '}';
-      blanks();
+    for (skip_whitespace(); next() == '[' || next() == '{'; skip_whitespace()) {
+      if (closing_brackets_.size() == max_depth_)
+        return fail_with("deeper than " + std::to_string(kMaxJsonDepth) + " levels");
+      const char closer = text_[position_++] == '[' ? ']' : '}';
+      skip_whitespace();
       if (skip(closer)) return true;
-      closers_ += closer;
+      closing_brackets_ += closer;
       if (closer == '}' && !key()) return false;
     }
     if (skip('"')) return rest_of_string();
     if (skip('-') || is_digit(next())) return number();
     for (const std::string_view word : {"true", "false", "null"}) {
-      if (!text_.substr(at_).starts_with(word)) continue;
-      at_ += word.size();
+      if (!text_.substr(position_).starts_with(word)) continue;
+      position_ += word.size();
       return true;
     }
-    return wrong(next() == 'N' || next() == 'I' ? "a value is expected; NaN and Infinity are not JSON"
-                                                : "a value is expected");
+    return fail_with(next() == 'N' || next() == 'I' ? "a value is expected; NaN and Infinity are not JSON"
+                                                    : "a value is expected");
   }
 
   /// Reads to the next value or to the end of the text.
-  bool behind_value() {
-    for (blanks(); !closers_.empty() && skip(closers_.back()); blanks()) closers_.pop_back();
-    if (closers_.empty()) return at_ == text_.size() || wrong("there is more text after the value");
-    if (!skip(',')) return wrong("a comma or the closing bracket is expected");
-    blanks();
-    if (next() == closers_.back()) return wrong("a comma stands before the closing bracket; remove it");
-    return closers_.back() == ']' || key();
+  bool read_after_value() {
+    for (skip_whitespace(); !closing_brackets_.empty() && skip(closing_brackets_.back()); skip_whitespace())
+      closing_brackets_.pop_back();
+    if (closing_brackets_.empty()) return position_ == text_.size() || fail_with("there is more text after the value");
+    if (!skip(',')) return fail_with("a comma or the closing bracket is expected");
+    skip_whitespace();
+    if (next() == closing_brackets_.back()) return fail_with("a comma stands before the closing bracket; remove it");
+    return closing_brackets_.back() == ']' || key();
   }
 
   bool key() {
-    blanks();
-    if (!skip('"')) return wrong("a key in double quotes is expected");
+    skip_whitespace();
+    if (!skip('"')) return fail_with("a key in double quotes is expected");
     if (!rest_of_string()) return false;
-    blanks();
-    return skip(':') || wrong("a colon is expected");
+    skip_whitespace();
+    return skip(':') || fail_with("a colon is expected");
   }
 
   bool rest_of_string() {
     while (!skip('"')) {
-      if (static_cast<unsigned char>(next()) < ' ') return wrong("a control character that is not escaped");
-      if (skip('\\') && kEscapeLetters.find(next()) == std::string_view::npos && !code_unit(text_.substr(at_ - 1)))
-        return wrong("an escape that JSON does not have");
-      const std::size_t bytes = utf8::character_at(text_, at_);
-      if (bytes == 0) return wrong("bytes that are not UTF-8");
-      at_ += bytes;
+      if (static_cast<unsigned char>(next()) < ' ') return fail_with("a control character that is not escaped");
+      if (skip('\\') && kEscapeLetters.find(next()) == std::string_view::npos &&
+          !code_unit(text_.substr(position_ - 1)))
+        return fail_with("an escape that JSON does not have");
+      const std::size_t bytes = utf8::character_at(text_, position_);
+      if (bytes == 0) return fail_with("bytes that are not UTF-8");
+      position_ += bytes;
     }
     return true;
   }
 
   bool digits() {
-    if (!is_digit(next())) return wrong("a digit is expected");
-    while (is_digit(next())) ++at_;
+    if (!is_digit(next())) return fail_with("a digit is expected");
+    while (is_digit(next())) ++position_;
     return true;
   }
 
@@ -120,10 +123,10 @@ class GrammarWalk {
   }
 
   std::string_view text_;
-  std::size_t deepest_;
-  std::size_t at_{0};
-  std::string closers_;  ///< The string holds the closing bracket of each open array and object.
-  std::string cause_;
+  std::size_t max_depth_;
+  std::size_t position_{0};
+  std::string closing_brackets_;  ///< The string holds the closing bracket of each open array and object.
+  std::string error_text_;
 };
 
 }  // namespace
@@ -131,7 +134,7 @@ class GrammarWalk {
 std::optional<std::string> json_fault(std::string_view text, std::size_t deepest) {
   if (text.starts_with("\xEF\xBB\xBF")) return "not valid JSON: it starts with a byte-order mark; remove it";
   const bool is_plainly_valid = text.find('\0') == std::string_view::npos && parses_quickly(text);
-  return is_plainly_valid ? std::nullopt : GrammarWalk(text, deepest).fault();
+  return is_plainly_valid ? std::nullopt : JsonGrammarChecker(text, deepest).fault();
 }
 
 std::string json_unquote(std::string_view literal) {

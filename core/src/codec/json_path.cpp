@@ -1,3 +1,6 @@
+// Parses paths into a JSON document, which consist of member names and array indexes, and finds the text of the value
+// at such a path.
+
 #include <algorithm>
 #include <cstdint>
 

@@ -15,9 +15,9 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kPausedShown = 20;
+constexpr std::size_t kMaxPausedEndpointsShown = 20;
 /// When this many endpoints give no answer, the whole host is taken to be down.
-constexpr std::size_t kSilentForHost = 16;
+constexpr std::size_t kSilentEndpointsOfHostOutage = 16;
 /// A probe keeps other workers from its endpoint for this long at most, in case it hangs.
 constexpr Duration kLongestOwnProbe = std::chrono::minutes{1};
 /// An endpoint is forgotten if it has had no event for this long, although it could have had one.
@@ -34,7 +34,7 @@ Breaker::Failure failure_of(const Event& event, const Outcome& outcome, FailureW
 }
 
 /// Returns whether the endpoint has given an answer about the event itself, which shows that it is reachable.
-bool is_dealt_with(const Outcome& outcome) {
+bool shows_endpoint_reachable(const Outcome& outcome) {
   return outcome.kind != Outcome::Kind::unavailable && outcome.kind != Outcome::Kind::not_attempted &&
          !pauses_endpoint(outcome);
 }
@@ -121,7 +121,7 @@ EndpointBreakers::News EndpointBreakers::report(std::span<const Event> events, s
     fields_ = failure->endpoint;
   }
   if (failure != outcomes.end() || !entries_.empty()) sort_out(events, outcomes, now, news);
-  if (std::any_of(outcomes.begin(), outcomes.end(), is_dealt_with)) {
+  if (std::any_of(outcomes.begin(), outcomes.end(), shows_endpoint_reachable)) {
     news.answered = true;
     nothing_since_.reset();
   }
@@ -142,10 +142,10 @@ void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const O
     const Endpoint endpoint = Endpoint::of(fields_, events[at]);
     if (pauses_endpoint(outcome)) pause(endpoint, outcome, now, news);
     const auto found = entries_.find(endpoint);
-    if (found == entries_.end() || is_screened_out(outcome)) continue;  // the probe is another worker's
+    if (found == entries_.end() || is_withheld_by_gate(outcome)) continue;  // the probe is another worker's
     found->second.probed.reset();
     if (is_untried(outcome)) found->second.breaker.not_sent();
-    if (is_dealt_with(outcome)) working.insert(endpoint);
+    if (shows_endpoint_reachable(outcome)) working.insert(endpoint);
   }
   for (const Endpoint& endpoint : working) resume(endpoint, now, news);
 }
@@ -158,7 +158,7 @@ void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, T
     if (turns_.state(now) == Breaker::State::closed) turns_.refused(now, Duration{0}, probing_, false);
     if (endpoint == turn_) turn_open_ = false;
     if (was_up) ++silent_;
-    news.all_down = silent_ >= kSilentForHost;
+    news.all_down = silent_ >= kSilentEndpointsOfHostOutage;
     newcomer_next_ = news.all_down && !was_up;
   } else {
     news.answered = true;
@@ -204,7 +204,7 @@ void EndpointBreakers::count_failures(std::span<const Event> events, std::span<c
     Entry* const entry = unit.fields.any() ? entry_of(unit) : nullptr;
     has_unplaced_failure_ = has_unplaced_failure_ || entry == nullptr;
     if (entry == nullptr) continue;
-    if (failed_.size() < kSilentForHost) failed_.insert(unit.endpoint);
+    if (failed_.size() < kSilentEndpointsOfHostOutage) failed_.insert(unit.endpoint);
     const bool was_failing = is_failing(*entry);
     entry->breaker.failed(failure_of(events[at], outcomes[at], weights[at]), now);
     entry->error = outcomes[at].reason;
@@ -230,7 +230,7 @@ void EndpointBreakers::count_failures(std::span<const Event> events, std::span<c
 }
 
 bool EndpointBreakers::explain_failures() const noexcept {
-  return !entries_.empty() && !has_unplaced_failure_ && failed_.size() < kSilentForHost;
+  return !entries_.empty() && !has_unplaced_failure_ && failed_.size() < kSilentEndpointsOfHostOutage;
 }
 
 EndpointBreakers::Entry* EndpointBreakers::entry_of(const FailureUnit& unit) {
@@ -300,7 +300,7 @@ void EndpointBreakers::describe(DestinationState& state) const {
   Timestamp next = Timestamp::max();
   for (const auto& one : entries_) {
     if (!one.second.down_since) continue;
-    if (++state.endpoints_paused <= kPausedShown) state.endpoints.push_back(shown(one));
+    if (++state.endpoints_paused <= kMaxPausedEndpointsShown) state.endpoints.push_back(shown(one));
     next = std::min(next, one.second.breaker.probe_time());
   }
   if (state.down_since || state.endpoints_paused == 0 || !nothing_since_) return;

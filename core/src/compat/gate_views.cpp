@@ -38,7 +38,8 @@ std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp n
       continue;
     }
     if (own != nullptr) own->begin(events[at], false, now, gate.settings());
-    if (!gate.whole().is_probed()) gate.whole().begin(events[at], false, now, gate.flow().of_whole(gate.settings()));
+    if (!gate.whole().is_probed())
+      gate.whole().begin(events[at], false, now, gate.flow().settings_for_whole_destination(gate.settings()));
   }
   return held;
 }
@@ -61,7 +62,7 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
   for (const bool takes_deliveries : {true, false})
     for (std::size_t at = 0; at < outcomes.size(); ++at) {
       Outcome outcome = outcomes[at];
-      if ((outcome.kind == Outcome::Kind::delivered) != takes_deliveries || is_screened_out(outcome)) continue;
+      if ((outcome.kind == Outcome::Kind::delivered) != takes_deliveries || is_withheld_by_gate(outcome)) continue;
       // Without its event, a failure belongs to no endpoint and to no run.
       if (at >= events.size()) outcome.endpoint = {};
       gate.flow().record(at < events.size() ? events[at] : unknown, outcome, tried, 1, gate.tick(now), gate.settings(),
@@ -71,21 +72,22 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
 }
 
 Timestamp Gate::next_time_for(const Event& event, Timestamp now) {
-  const Timestamp of_whole = next_time(now);
+  const Timestamp settings_for_whole_destination = next_time(now);
   const LockedGate gate(*this);
   const FlowControl* const own = gate.flow().find(event);
-  return own != nullptr ? std::max(of_whole, gate.to_store(own->pause_end())) : of_whole;
+  return own != nullptr ? std::max(settings_for_whole_destination, gate.to_store(own->pause_end()))
+                        : settings_for_whole_destination;
 }
 
 bool Gate::remembers(const Event& event) const {
   const LockedGate gate(*this);
   const FlowControl* const own = gate.flow().find(event);
-  return own != nullptr && !own->is_calm();
+  return own != nullptr && !own->is_healthy_and_unlimited();
 }
 
 Breaker Gate::breaker_for(const Event& event, const Outcome& outcome) const {
   const LockedGate gate(*this);
-  return as_breaker(gate.flow().judge_of(event, outcome), gate);
+  return as_breaker(gate.flow().flow_control_for(event, outcome), gate);
 }
 
 void Gate::for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const {

@@ -1,3 +1,6 @@
+// Finds the events that may still arrive although an operator has cancelled them, because a relay had already taken
+// them without changing their rows. The cancel command warns of these "late cancels".
+
 #include "control/cancel_watch.hpp"
 
 #include <algorithm>
@@ -44,44 +47,46 @@ CancelWatch::Taken CancelWatch::taken_deliveries() const {
   return {};
 }
 
-void CancelWatch::add_taken(std::int64_t id, bool is_counted) {
+void CancelWatch::add_leased_delivery(std::int64_t id, bool is_counted) {
   EventFilter filter;
   filter.ids = {id};
   for (const Event& event : store_.query(filter, {.limit = 1, .after_id = {}, .payloads = false}))
-    late_[id] = {event.event_no, "a relay has taken it for " + taken_.at(id) + ", so it may arrive there", is_counted};
+    late_cancels_[id] = {event.event_no,
+                         "a relay has taken it for " + leased_deliveries_.at(id) + ", so it may arrive there",
+                         is_counted};
 }
 
 std::vector<std::int64_t> CancelWatch::before(std::vector<std::int64_t>& ids) {
-  taken_ = taken_deliveries();
-  was_leased_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
+  leased_deliveries_ = taken_deliveries();
+  had_write_once_lease_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
   if (subscription_.empty()) return {};
   const auto rest =
-      std::stable_partition(ids.begin(), ids.end(), [&](std::int64_t id) { return !taken_.contains(id); });
+      std::stable_partition(ids.begin(), ids.end(), [&](std::int64_t id) { return !leased_deliveries_.contains(id); });
   std::vector<std::int64_t> taken(rest, ids.end());
   ids.erase(rest, ids.end());
-  for (const std::int64_t id : taken) add_taken(id, false);
+  for (const std::int64_t id : taken) add_leased_delivery(id, false);
   return taken;
 }
 
 // A relay may have taken an event just before the change, or let go of it just after, so both checks count.
 void CancelWatch::after(std::span<const std::int64_t> ids) {
-  taken_.merge(taken_deliveries());
+  leased_deliveries_.merge(taken_deliveries());
   if (!subscription_.empty()) {
     for (const std::int64_t id : ids)
-      if (taken_.contains(id)) add_taken(id, true);
+      if (leased_deliveries_.contains(id)) add_leased_delivery(id, true);
     return;
   }
-  const bool is_leased = was_leased_ || does_write_once_relay_hold_lease(store_);
-  if (!is_leased && taken_.empty()) return;
+  const bool is_leased = had_write_once_lease_ || does_write_once_relay_hold_lease(store_);
+  if (!is_leased && leased_deliveries_.empty()) return;
   std::vector<Event> taken;
   for (Event& event : write_once::cancelled_among(store_, ids)) {
     if (event.retry_count != 0) continue;  // Its route has claimed it, and subscriptions go on whatever that does.
     if (is_leased && !event.next_retry_time) {
-      maybe_read_.push_back(event.id);
+      ids_possibly_read_by_relay_.push_back(event.id);
       cancelled_at_ = steady_time();
     }
-    if (!taken_.contains(event.id)) continue;
-    add_taken(event.id, true);
+    if (!leased_deliveries_.contains(event.id)) continue;
+    add_leased_delivery(event.id, true);
     taken.push_back(std::move(event));
   }
   write_once::add_late_cancels(store_, taken);
@@ -97,17 +102,18 @@ void CancelWatch::wait_for_relays() const {
 }
 
 std::vector<CancelWatch::Late> CancelWatch::finish() {
-  if (!maybe_read_.empty()) {
+  if (!ids_possibly_read_by_relay_.empty()) {
     wait_for_relays();
     const write_once::LateCancels noted(store_);
-    std::erase_if(maybe_read_, [&](std::int64_t id) { return !noted.has_id(id); });
-    for (const Event& event : write_once::cancelled_among(store_, maybe_read_))
+    std::erase_if(ids_possibly_read_by_relay_, [&](std::int64_t id) { return !noted.has_id(id); });
+    for (const Event& event : write_once::cancelled_among(store_, ids_possibly_read_by_relay_))
       if (noted.has(event))
-        late_.try_emplace(event.id, Late{event.event_no, "its delivery had begun, so it may have arrived", true});
+        late_cancels_.try_emplace(event.id,
+                                  Late{event.event_no, "its delivery had begun, so it may have arrived", true});
   }
   std::vector<Late> all;
-  all.reserve(late_.size());
-  for (auto& [id, one] : late_) all.push_back(std::move(one));
+  all.reserve(late_cancels_.size());
+  for (auto& [id, one] : late_cancels_) all.push_back(std::move(one));
   return all;
 }
 

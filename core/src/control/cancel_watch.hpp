@@ -39,16 +39,17 @@ class CancelWatch {
   using Taken = std::map<std::int64_t, std::string>;
 
   [[nodiscard]] Taken taken_deliveries() const;
-  void add_taken(std::int64_t id, bool is_counted);
+  void add_leased_delivery(std::int64_t id, bool is_counted);
   void wait_for_relays() const;
 
   IEventRepository& store_;
   const std::string subscription_;
-  Taken taken_;
-  bool was_leased_{false};                ///< A write-once relay held partitions before the change.
-  std::vector<std::int64_t> maybe_read_;  ///< The cancelled events that a write-once relay may have read.
-  Duration cancelled_at_{0};              ///< The last of those was cancelled at this steady time.
-  std::map<std::int64_t, Late> late_;
+  Taken leased_deliveries_;
+  bool had_write_once_lease_{false};  ///< A write-once relay held partitions before the change.
+  std::vector<std::int64_t>
+      ids_possibly_read_by_relay_;  ///< The cancelled events that a write-once relay may have read.
+  Duration cancelled_at_{0};        ///< The last of those was cancelled at this steady time.
+  std::map<std::int64_t, Late> late_cancels_;
 };
 
 }  // namespace waybill

@@ -31,9 +31,9 @@ class CommandFollower {
   const std::vector<std::shared_ptr<Gate>> gates_;
   const LogSink log_;
   mutable std::mutex mutex_;
-  std::chrono::steady_clock::time_point fresh_until_{};
-  std::vector<std::uint64_t> tries_;  ///< For each route, how many tries were ever asked for.
-  Timestamp last_try_{};
+  std::chrono::steady_clock::time_point commands_cached_until_{};
+  std::vector<std::uint64_t> try_command_counts_;  ///< For each route, how many tries were ever asked for.
+  Timestamp last_try_command_at_{};
 };
 
 }  // namespace waybill

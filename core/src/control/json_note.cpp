@@ -1,3 +1,6 @@
+// Reads and edits metadata entries ("notes", the rows of `waybill_note`) that hold JSON. A member that is missing or
+// has the wrong type reads as empty, since another version of Waybill may have written the entry.
+
 #include "control/json_note.hpp"
 
 #include <nlohmann/json.hpp>

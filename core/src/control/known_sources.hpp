@@ -1,4 +1,5 @@
 #pragma once
+// Records and reads the sources (broker topics, queues and database logs) that feed a store.
 // The store remembers which sources have been read into it. The list of running relays alone could not show that a
 // source has lost its last reader.
 

@@ -28,7 +28,7 @@
 namespace waybill {
 namespace {
 
-constexpr Duration kLostAfter = 4 * RelayRegistration::kRenewEvery;
+constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kRenewEvery;
 constexpr std::size_t kMostLeasesCounted = 10000;
 
 /// The file itself is not opened, because closing it would drop SQLite's locks. Returns -1 without a file.
@@ -57,21 +57,22 @@ std::optional<bool> is_locked(std::uint64_t byte, const std::string& file) {
 }
 
 /// Returns the byte that stands for a fact about the file. It is beyond all ids, and fits 31 bits.
-std::uint64_t byte_for(const std::string& file, const std::string& fact) {
+std::uint64_t lock_byte_for(const std::string& file, const std::string& fact) {
   std::error_code error;
   const std::string name = std::filesystem::canonical(file, error).filename().string();
   return (1U << 30U) + 1 + detail::fnv1a(name + fact) % (1U << 29U);
 }
 
 /// Returns the byte that relays lock while they claim without being listed.
-std::uint64_t byte_of_unlisted(const std::string& file) { return byte_for(file, ""); }
+std::uint64_t lock_byte_of_unlisted_relays(const std::string& file) { return lock_byte_for(file, ""); }
 
-std::uint64_t byte_of_served(const std::string& file, const std::string& name_in_file, const std::string& pattern) {
-  return byte_for(file, "/" + name_in_file + "/" + pattern);
+std::uint64_t lock_byte_of_served_route(const std::string& file, const std::string& name_in_file,
+                                        const std::string& pattern) {
+  return lock_byte_for(file, "/" + name_in_file + "/" + pattern);
 }
 
 /// Returns a name that two processes share only if a process id means the same to both, or "" if there is none.
-std::string space_of_process_ids() {
+std::string process_id_namespace() {
   std::array<char, 256> host{};
   std::string boot;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
@@ -84,10 +85,10 @@ std::string space_of_process_ids() {
 bool has_no_process(const nlohmann::json& entry) {
   const std::string space = text_at(entry, "pid_space");
   return !space.empty() && ::kill(static_cast<pid_t>(count_at(entry, "pid")), 0) != 0 && errno == ESRCH &&
-         space == space_of_process_ids();
+         space == process_id_namespace();
 }
 
-ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Timestamp now) {
+ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& file, Timestamp now) {
   ListedRelay relay{.owner = text_at(entry, "owner"),
                     .lease = duration_at(entry, "lease"),
                     .id = count_at(entry, "id"),
@@ -116,7 +117,7 @@ ListedRelay relay_in(const nlohmann::json& entry, const std::string& file, Times
   if (const std::string order = text_at(entry, "order"); !order.empty())
     relay.ordering = order == "aggregate" ? Ordering::aggregate : Ordering::none;
   relay.is_dead = renewed ? has_no_process(entry) : !is_locked(relay.id, file).value_or(true);
-  relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kLostAfter);
+  relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kRelayLostAfter);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
   return relay;
 }
@@ -209,13 +210,13 @@ bool types_overlap(const ListedRoute& one, const ListedRoute& other) {
 }
 
 /// Returns the route's label or URL. A program's own RelayRunner may give it any name, or none.
-std::string_view destination_in(const ListedRoute& route) {
+std::string_view route_label_or_url(const ListedRoute& route) {
   return std::string_view(route.name)
       .substr(route.name.starts_with(route.pattern + "=") ? route.pattern.size() + 1 : 0);
 }
 
 /// Returns whether a route before `own` takes all the events that `foreign` could share with it.
-bool is_taken_earlier(const ListedRelay& relay, const ListedRoute& own, const ListedRoute& foreign) {
+bool is_covered_by_earlier_route(const ListedRelay& relay, const ListedRoute& own, const ListedRoute& foreign) {
   return std::any_of(relay.routes.data(), &own, [&](const ListedRoute& earlier) {
     return !earlier.pattern.empty() &&
            RoutePattern::parse(earlier.pattern).covers(RoutePattern::parse(foreign.pattern));
@@ -230,9 +231,9 @@ std::string routes_that_diverge(const ListedRelay& one, const ListedRelay& other
   if (std::equal(one.routes.begin(), one.routes.end(), other.routes.begin(), other.routes.end(), is_same)) return {};
   for (const ListedRoute& ours : one.routes)
     for (const ListedRoute& theirs : other.routes) {
-      if (ours.name.empty() || theirs.name.empty() || destination_in(ours) == destination_in(theirs)) continue;
-      if (types_overlap(ours, theirs) && patterns_overlap(ours, theirs) && !is_taken_earlier(one, ours, theirs) &&
-          !is_taken_earlier(other, theirs, ours))
+      if (ours.name.empty() || theirs.name.empty() || route_label_or_url(ours) == route_label_or_url(theirs)) continue;
+      if (types_overlap(ours, theirs) && patterns_overlap(ours, theirs) &&
+          !is_covered_by_earlier_route(one, ours, theirs) && !is_covered_by_earlier_route(other, theirs, ours))
         return ours.name + " and " + theirs.name;
     }
   return {};
@@ -298,7 +299,7 @@ std::vector<ListedRelay> listed_relays(IEventRepository& store) {
   std::vector<ListedRelay> relays;
   const Timestamp now = store.now();
   for (const nlohmann::json& entry : read_json_note(store, notes::kRelays))
-    relays.push_back(relay_in(entry, file, now));
+    relays.push_back(parse_relay_entry(entry, file, now));
   return relays;
 }
 
@@ -321,48 +322,52 @@ RelayList read_relay_list(IEventRepository& store) {
 }
 
 bool is_locked_as_served(const StoreTraits& store, const std::string& pattern) {
-  return !store.file.empty() && is_locked(byte_of_served(store.file, store.name_in_file, pattern), store.file) == true;
+  return !store.file.empty() &&
+         is_locked(lock_byte_of_served_route(store.file, store.name_in_file, pattern), store.file) == true;
 }
 
 RelayRegistration::RelayRegistration(ListedRelay relay, const StoreTraits& store, bool may_have_rivals)
     : relay_(std::move(relay)),
-      file_(store.file),
+      database_file_(store.file),
       name_in_file_(store.name_in_file),
-      directory_(open_directory_of(file_)),
-      may_have_rivals_(may_have_rivals) {
+      lock_directory_fd_(open_directory_of(database_file_)),
+      may_have_conflicting_relays_(may_have_rivals) {
   std::array<char, 256> host{};
   if (::gethostname(host.data(), host.size() - 1) == 0) relay_.host = host.data();
   relay_.id = 1 + (std::random_device{}() >> 2);  // The id must fit a 32-bit file offset.
   relay_.pid = static_cast<std::uint64_t>(::getpid());
   relay_.version = WAYBILL_VERSION;
   struct flock lock = byte_lock(F_RDLCK, relay_.id);
-  if (directory_ >= 0 && ::fcntl(directory_, F_OFD_SETLK, &lock) != 0) ::close(std::exchange(directory_, -1));
-  if (may_have_rivals_ && !must_be_listed()) lock_as_unlisted(F_RDLCK);
-  lock_served(F_RDLCK);
-  self_ = relay_;
+  if (lock_directory_fd_ >= 0 && ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock) != 0)
+    ::close(std::exchange(lock_directory_fd_, -1));
+  if (may_have_conflicting_relays_ && !must_be_listed()) lock_as_unlisted(F_RDLCK);
+  lock_served_routes(F_RDLCK);
+  initial_entry_ = relay_;
 }
 
-void RelayRegistration::lock_served(short type) const {
-  if (directory_ < 0) return;
+void RelayRegistration::lock_served_routes(short type) const {
+  if (lock_directory_fd_ < 0) return;
   const auto lock_for = [&](const std::string& pattern) {
-    struct flock lock = byte_lock(type, byte_of_served(file_, name_in_file_, pattern));
-    ::fcntl(directory_, F_OFD_SETLK, &lock);
+    struct flock lock = byte_lock(type, lock_byte_of_served_route(database_file_, name_in_file_, pattern));
+    ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock);
   };
   for (const ListedRoute& route : relay_.routes) lock_for(route.pattern);
   if (relay_.serves_subscriptions && !relay_.routes.empty()) lock_for("");
 }
 
 void RelayRegistration::lock_as_unlisted(short type) const {
-  struct flock lock = byte_lock(type, byte_of_unlisted(file_));
-  ::fcntl(directory_, F_OFD_SETLK, &lock);
+  struct flock lock = byte_lock(type, lock_byte_of_unlisted_relays(database_file_));
+  ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock);
 }
 
 std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) const {
   // A relay unlocks that byte only after it is listed. So checking the byte first and the list second can't miss it.
-  const bool has_unlisted = self_.write_once && directory_ >= 0 && is_locked(byte_of_unlisted(file_), file_) == true;
+  const bool has_unlisted = initial_entry_.write_once && lock_directory_fd_ >= 0 &&
+                            is_locked(lock_byte_of_unlisted_relays(database_file_), database_file_) == true;
   std::vector<ListedRelay> relays = listed_relays(store);
-  std::erase_if(relays,
-                [&](const ListedRelay& one) { return !one.running || one.id == self_.id || !are_rivals(self_, one); });
+  std::erase_if(relays, [&](const ListedRelay& one) {
+    return !one.running || one.id == initial_entry_.id || !are_rivals(initial_entry_, one);
+  });
   if (has_unlisted) relays.push_back({.owner = "a relay that is not listed"});
   return relays;
 }
@@ -370,10 +375,10 @@ std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) cons
 bool RelayRegistration::yields_to_conflicting_relay(IEventRepository& store, const LogSink& log) {
   const std::vector<ListedRelay> found = rivals(store);
   const std::string rival = found.empty() ? "" : found.front().owner;
-  if (std::exchange(rival_, rival) == rival || rival.empty()) return !found.empty();
+  if (std::exchange(last_conflicting_relay_, rival) == rival || rival.empty()) return !found.empty();
   const std::string yields = "claims events as usual while " + rival + " runs, which takes them too";
   // Other event types are usual in a rolling deployment, and nothing that an operator should mend.
-  if (found.front().write_once && have_same_patterns(self_, found.front()))
+  if (found.front().write_once && have_same_patterns(initial_entry_, found.front()))
     log(LogLevel::info, yields + " but not the same event types");
   else
     log(LogLevel::warning, yields + " and lacks --write-once or has other route patterns");
@@ -381,7 +386,7 @@ bool RelayRegistration::yields_to_conflicting_relay(IEventRepository& store, con
 }
 
 RelayRegistration::~RelayRegistration() {
-  if (directory_ >= 0) ::close(directory_);
+  if (lock_directory_fd_ >= 0) ::close(lock_directory_fd_);
 }
 
 bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error) {
@@ -390,32 +395,32 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   const Timestamp now = store.now();
   const bool joins = !relay_.running;
   // A drain registers late, and the leases that it has taken until then must not look like those of a predecessor.
-  if (joins) relay_.started = now - (steady_time() - made_);
+  if (joins) relay_.started = now - (steady_time() - constructed_at_);
   nlohmann::json own = relay_entry(relay_);
-  if (must_renew()) set_members(own, {{"renewed", now}, {"pid_space", space_of_process_ids()}});
+  if (must_renew()) set_members(own, {{"renewed", now}, {"pid_space", process_id_namespace()}});
   bool was_listed = false;
   edit_json_note(store, notes::kRelays, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
     was_listed = false;
-    others_.clear();
+    other_relays_.clear();
     for (const nlohmann::json& entry : entries) {
       const bool is_own = count_at(entry, "id") == relay_.id;
       was_listed = was_listed || is_own;
       // A process that only consumes is no successor of a relay that was lost.
       const bool replaces = joins && (!relay_.routes.empty() || member_at(entry, "routes").empty());
-      const bool runs = !is_own && others_.emplace_back(relay_in(entry, file_, now)).running;
+      const bool runs = !is_own && other_relays_.emplace_back(parse_relay_entry(entry, database_file_, now)).running;
       if (is_own || !replaces || runs) kept.push_back(is_own ? own : entry);
     }
     if (!was_listed) kept.push_back(own);
     entries = std::move(kept);
   });
-  if (joins && may_have_rivals_ && !must_be_listed()) lock_as_unlisted(F_UNLCK);
+  if (joins && may_have_conflicting_relays_ && !must_be_listed()) lock_as_unlisted(F_UNLCK);
   relay_.running = true;
   return !was_listed;
 }
 
 void RelayRegistration::leave(IEventRepository& store) const {
-  lock_served(F_UNLCK);
+  lock_served_routes(F_UNLCK);
   if (!relay_.running) return;
   edit_json_note(store, notes::kRelays, [this](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
@@ -426,16 +431,16 @@ void RelayRegistration::leave(IEventRepository& store) const {
 }
 
 std::vector<std::uint64_t> RelayRegistration::others(IEventRepository& store) {
-  others_ = listed_relays(store);
+  other_relays_ = listed_relays(store);
   std::vector<std::uint64_t> ids;
-  for (const ListedRelay& relay : others_)
+  for (const ListedRelay& relay : other_relays_)
     if (relay.running && relay.id != relay_.id) ids.push_back(relay.id);
   return ids;
 }
 
 std::vector<std::string> RelayRegistration::new_conflicts() {
   std::vector<std::string> conflicts;
-  for (const ListedRelay& other : std::exchange(others_, {})) {
+  for (const ListedRelay& other : std::exchange(other_relays_, {})) {
     if (!other.running || other.id == relay_.id ||
         std::count(reported_conflicts_.begin(), reported_conflicts_.end(), other.id) != 0)
       continue;

@@ -40,9 +40,11 @@ class RelayRegistration {
 
   /// Registers the relay, or renews its entry. Returns true if it was not listed before.
   bool sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error = {});
-  [[nodiscard]] bool must_renew() const noexcept { return directory_ < 0; }
+  [[nodiscard]] bool must_renew() const noexcept { return lock_directory_fd_ < 0; }
   /// Returns whether the relay must register before its first claim, even for a short drain.
-  [[nodiscard]] bool must_be_listed() const noexcept { return may_have_rivals_ && (relay_.write_once || must_renew()); }
+  [[nodiscard]] bool must_be_listed() const noexcept {
+    return may_have_conflicting_relays_ && (relay_.write_once || must_renew());
+  }
   /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
   [[nodiscard]] std::vector<ListedRelay> rivals(IEventRepository& store) const;
   /// Returns whether a conflicting relay runs, so that this one must claim as usual, and logs each new one. It
@@ -60,17 +62,17 @@ class RelayRegistration {
 
  private:
   void lock_as_unlisted(short type) const;
-  void lock_served(short type) const;
+  void lock_served_routes(short type) const;
 
   ListedRelay relay_;
-  ListedRelay self_;  ///< A copy from the start that never changes, so other threads may read it.
-  std::string file_;
+  ListedRelay initial_entry_;  ///< A copy from the start that never changes, so other threads may read it.
+  std::string database_file_;
   std::string name_in_file_;
-  std::string rival_;  ///< The conflicting relay that was found last, or "".
-  Duration made_{steady_time()};
-  int directory_{-1};  ///< The descriptor that holds the lock.
-  bool may_have_rivals_;
-  std::vector<ListedRelay> others_;                ///< The list as last read, until new_conflicts() has looked at it.
+  std::string last_conflicting_relay_;  ///< The conflicting relay that was found last, or "".
+  Duration constructed_at_{steady_time()};
+  int lock_directory_fd_{-1};  ///< The descriptor that holds the lock.
+  bool may_have_conflicting_relays_;
+  std::vector<ListedRelay> other_relays_;          ///< The list as last read, until new_conflicts() has looked at it.
   std::vector<std::uint64_t> reported_conflicts_;  ///< The ids of the relays whose conflicts have been returned.
 };
 

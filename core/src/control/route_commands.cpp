@@ -30,7 +30,7 @@ namespace {
 constexpr std::chrono::milliseconds kCommandsCacheTime{200};
 constexpr std::size_t kLongestPauseReason = 1000;
 
-std::optional<Pause> pause_in(const nlohmann::json& entry) {
+std::optional<Pause> parse_pause(const nlohmann::json& entry) {
   const nlohmann::json& pause = member_at(entry, "paused");
   if (!pause.is_object()) return std::nullopt;
   return Pause{{time_at(pause, "since").value_or(Timestamp{}), text_at(pause, "by"), text_at(pause, "reason")}};
@@ -41,7 +41,7 @@ std::optional<Pause> pause_in(const nlohmann::json& entry) {
 /// that had this target at the time ("beside"). Any further route to the target is taken for the paused one.
 std::string pause_key(const nlohmann::json& commands, const RouteState& route) {
   std::string own = route.pattern.to_string();
-  if (pause_in(member_at(commands, own)) || route.target().empty()) return own;
+  if (parse_pause(member_at(commands, own)) || route.target().empty()) return own;
   for (const auto& entry : commands.items()) {
     const nlohmann::json& pause = member_at(entry.value(), "paused");
     const nlohmann::json& beside = member_at(pause, "beside");
@@ -55,7 +55,7 @@ std::string pause_key(const nlohmann::json& commands, const RouteState& route) {
 }
 
 std::optional<Pause> pause_of_route(const nlohmann::json& commands, const RouteState& route) {
-  return pause_in(member_at(commands, pause_key(commands, route)));
+  return parse_pause(member_at(commands, pause_key(commands, route)));
 }
 
 std::vector<RouteState> known_routes(IEventQueries& store, const DestinationCommand& command) {
@@ -64,7 +64,7 @@ std::vector<RouteState> known_routes(IEventQueries& store, const DestinationComm
   // A pause outlives its route, and an operator must still be able to lift it.
   const nlohmann::json commands = read_json_note(store, notes::kCommands);
   for (const auto& entry : commands.items())
-    if (pause_in(entry.value())) add_route({RoutePattern::parse(entry.key()), entry.key()}, known);
+    if (parse_pause(entry.value())) add_route({RoutePattern::parse(entry.key()), entry.key()}, known);
   return known;
 }
 
@@ -122,8 +122,8 @@ nlohmann::json pause_entry(const DestinationCommand& command, Timestamp now, con
   return pause;
 }
 
-void enter_command(const DestinationCommand& command, Timestamp now, const std::vector<RouteState>& known,
-                   nlohmann::json& commands, CommandedDestination& result) {
+void write_command_to_entry(const DestinationCommand& command, Timestamp now, const std::vector<RouteState>& known,
+                            nlohmann::json& commands, CommandedDestination& result) {
   const RouteState route{RoutePattern::parse(result.pattern), result.name};
   result.paused = pause_of_route(commands, route);
   result.changed = result.paused.has_value() == (command.kind == DestinationCommand::Kind::resume);
@@ -172,7 +172,7 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
   subscribed::write_txn(store, catalog, [&](subscribed::Transaction& txn) {
     subscribed::Definition one = catalog.get(name);
     std::optional<Subscription::Pause>& paused = one.subscription.paused;
-    const subscribed::Progress* progress = txn.progress(one.id);
+    const subscribed::SubscriptionProgress* progress = txn.progress(one.id);
     result = {
         name,
         {},
@@ -197,7 +197,7 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
   if (has_routes)
     edit_json_note(store, notes::kCommands, [&](nlohmann::json& commands) {
       for (CommandedDestination& one : result.destinations)
-        if (!one.pattern.empty()) enter_command(command, now, routes, commands, one);
+        if (!one.pattern.empty()) write_command_to_entry(command, now, routes, commands, one);
     });
   for (CommandedDestination& one : result.destinations) {
     if constexpr (kWithSubscriptions) {
@@ -243,23 +243,23 @@ std::string pause_text(const Pause& pause) {
 }
 
 CommandFollower::CommandFollower(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log)
-    : routes_(std::move(routes)), gates_(std::move(gates)), log_(std::move(log)), tries_(routes_.size()) {}
+    : routes_(std::move(routes)), gates_(std::move(gates)), log_(std::move(log)), try_command_counts_(routes_.size()) {}
 
 bool CommandFollower::follow(IEventRepository& store) {
   const auto asked = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
-  if (asked < fresh_until_) return false;
-  const auto replaced = fresh_until_;
+  if (asked < commands_cached_until_) return false;
+  const auto replaced = commands_cached_until_;
   lock.unlock();  // A connection that hangs must not hold up the other workers.
   const nlohmann::json commands = commands_if_readable(store);
   const Timestamp now = commands.is_null() ? Timestamp{} : store.now();
   lock.lock();
-  if (fresh_until_ != replaced) {
+  if (commands_cached_until_ != replaced) {
     // Another worker has read meanwhile, and nobody can tell whose answer is the newer one.
     lock.unlock();
     return follow(store);
   }
-  fresh_until_ = asked + kCommandsCacheTime;
+  commands_cached_until_ = asked + kCommandsCacheTime;
   if (commands.is_null()) return false;  // A note that can't be read lifts no pause.
   bool changed = false;
   for (std::size_t at = 0; at < routes_.size(); ++at)
@@ -270,10 +270,10 @@ bool CommandFollower::follow(IEventRepository& store) {
 bool CommandFollower::apply(std::size_t at, const nlohmann::json& commands, Timestamp now) {
   Gate& gate = *gates_[at];
   const std::uint64_t tries = count_at(member_at(commands, routes_[at].pattern.to_string()), "tries");
-  const bool is_tried = std::exchange(tries_[at], tries) != tries;
+  const bool is_tried = std::exchange(try_command_counts_[at], tries) != tries;
   if (is_tried) {
     gate.try_now(now);
-    last_try_ = now;
+    last_try_command_at_ = now;
   }
   const std::optional<Pause> pause = pause_of_route(commands, routes_[at]);
   if (pause.has_value() == gate.is_paused()) return is_tried;
@@ -285,7 +285,7 @@ bool CommandFollower::apply(std::size_t at, const nlohmann::json& commands, Time
 
 Timestamp CommandFollower::last_try() const {
   const std::lock_guard lock(mutex_);
-  return last_try_;
+  return last_try_command_at_;
 }
 
 }  // namespace waybill

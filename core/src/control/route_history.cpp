@@ -21,12 +21,14 @@ namespace waybill {
 namespace {
 
 // A sheet is {"sheet": N, "0": {PATTERN: SAMPLE}, … "9": …}. N tells it from the sheet that had its place before.
-constexpr std::uint64_t kStepsOnSheet = 10;
+constexpr std::uint64_t kStepsPerSheet = 10;
 
-std::uint64_t sheets_of(const HistoryScale& scale) { return (scale.steps + kStepsOnSheet - 1) / kStepsOnSheet + 1; }
+std::uint64_t sheet_count_of(const HistoryScale& scale) {
+  return (scale.steps + kStepsPerSheet - 1) / kStepsPerSheet + 1;
+}
 
 std::string sheet_name(const HistoryScale& scale, std::uint64_t sheet) {
-  return notes::named(scale.note, std::to_string(sheet % sheets_of(scale)));
+  return notes::named(scale.note, std::to_string(sheet % sheet_count_of(scale)));
 }
 
 std::uint64_t step_at(Timestamp time, const HistoryScale& scale) {
@@ -43,7 +45,7 @@ double middle_of_bucket(std::uint64_t number) {
   return std::ldexp(4.5 + static_cast<double>(number % 4), static_cast<int>(number / 4));
 }
 
-RouteSample sample_in(const nlohmann::json& object) {
+RouteSample parse_route_sample(const nlohmann::json& object) {
   RouteSample sample{{}, count_at(object, "peak"), count_at(object, "failed"), count_at(object, "slowest")};
   if (object.contains("backlog")) sample.backlog = count_at(object, "backlog");
   const nlohmann::json& classes = member_at(object, "latencies");
@@ -61,23 +63,23 @@ void write_sample(const RouteSample& sample, nlohmann::json& object) {
 }
 
 void add_to_sheet(std::uint64_t step, const RouteSamples& samples, nlohmann::json& sheet) {
-  if (member_at(sheet, "sheet") != step / kStepsOnSheet) sheet = json_object({{"sheet", step / kStepsOnSheet}});
+  if (member_at(sheet, "sheet") != step / kStepsPerSheet) sheet = json_object({{"sheet", step / kStepsPerSheet}});
   for (const auto& [pattern, sample] : samples) {
-    nlohmann::json& object = object_at(object_at(sheet, std::to_string(step % kStepsOnSheet)), pattern);
-    RouteSample sum = sample_in(object);
+    nlohmann::json& object = object_at(object_at(sheet, std::to_string(step % kStepsPerSheet)), pattern);
+    RouteSample sum = parse_route_sample(object);
     sum.add(sample);
     write_sample(sum, object);
   }
 }
 
 /// Reads all steps, because an idle relay's last count may be older than those that are asked for.
-std::map<std::uint64_t, RouteSamples> kept_steps(IEventQueries& store, const HistoryScale& scale) {
+std::map<std::uint64_t, RouteSamples> read_stored_steps(IEventQueries& store, const HistoryScale& scale) {
   std::map<std::uint64_t, RouteSamples> steps;
-  for (std::uint64_t number = 0; number < sheets_of(scale); ++number) {
+  for (std::uint64_t number = 0; number < sheet_count_of(scale); ++number) {
     const nlohmann::json sheet = read_json_note(store, sheet_name(scale, number));
-    for (std::uint64_t place = 0; place < kStepsOnSheet; ++place)
+    for (std::uint64_t place = 0; place < kStepsPerSheet; ++place)
       for (const auto& route : member_at(sheet, std::to_string(place)).items())
-        steps[count_at(sheet, "sheet") * kStepsOnSheet + place][route.key()] = sample_in(route.value());
+        steps[count_at(sheet, "sheet") * kStepsPerSheet + place][route.key()] = parse_route_sample(route.value());
   }
   return steps;
 }
@@ -114,14 +116,14 @@ void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& sam
   if (samples.empty()) return;
   for (const HistoryScale& scale : {kByMinute, kByHour}) {
     const std::uint64_t step = step_at(now, scale);
-    edit_json_note(store, sheet_name(scale, step / kStepsOnSheet),
+    edit_json_note(store, sheet_name(scale, step / kStepsPerSheet),
                    [&](nlohmann::json& sheet) { add_to_sheet(step, samples, sheet); });
   }
 }
 
 std::vector<RouteSamples> read_history(IEventQueries& store, Timestamp now, const HistoryScale& scale,
                                        std::size_t count) {
-  const std::map<std::uint64_t, RouteSamples> kept = kept_steps(store, scale);
+  const std::map<std::uint64_t, RouteSamples> kept = read_stored_steps(store, scale);
   const std::uint64_t last = step_at(now, scale);
   std::vector<RouteSamples> history(count);
   std::map<std::string, std::uint64_t> backlogs;

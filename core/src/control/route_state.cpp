@@ -17,27 +17,27 @@
 namespace waybill {
 namespace {
 
-std::optional<unsigned> percent_in(const nlohmann::json& entry) {
+std::optional<unsigned> parse_success_percent(const nlohmann::json& entry) {
   if (!entry.contains("success_percent")) return std::nullopt;
   return static_cast<unsigned>(count_at(entry, "success_percent"));
 }
 
 /// Relays of earlier releases have written a token before a broker's host into the name.
-std::string name_in(const nlohmann::json& entry) { return without_secrets(text_at(entry, "name")); }
+std::string parse_route_name(const nlohmann::json& entry) { return without_secrets(text_at(entry, "name")); }
 
-RouteState route_in(const nlohmann::json& entry) {
+RouteState parse_route_state(const nlohmann::json& entry) {
   DestinationState state{time_at(entry, "down_since"), time_at(entry, "next_try"), text_at(entry, "error"),
                          time_at(entry, "error_time"), static_cast<std::size_t>(count_at(entry, "endpoints_paused"))};
   state.failing_since = time_at(entry, "failing_since");
   state.failing_endpoint = text_at(entry, "failing_endpoint");
-  state.success_percent = percent_in(entry);
+  state.success_percent = parse_success_percent(entry);
   for (const nlohmann::json& one : member_at(entry, "endpoints"))
     state.endpoints.push_back({text_at(one, "endpoint"), time_at(one, "since").value_or(Timestamp{}),
                                time_at(one, "next_try").value_or(Timestamp{}), text_at(one, "last_error")});
   for (const nlohmann::json& one : member_at(entry, "limits"))
     state.limits.push_back(
         {text_at(one, "endpoint"), text_at(one, "reason"), static_cast<std::size_t>(count_at(one, "value"))});
-  RouteState route{RoutePattern::parse(text_at(entry, "pattern")), name_in(entry), std::move(state),
+  RouteState route{RoutePattern::parse(text_at(entry, "pattern")), parse_route_name(entry), std::move(state),
                    duration_at(entry, "longest_pause")};
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
@@ -47,7 +47,7 @@ RouteState route_in(const nlohmann::json& entry) {
 }
 
 /// Each relay adds to the highest number that any has written for the pattern, so that one is the total.
-std::uint64_t expired_among(const nlohmann::json& entries, const RoutePattern& pattern) {
+std::uint64_t total_expired_events(const nlohmann::json& entries, const RoutePattern& pattern) {
   std::uint64_t total = 0;
   for (const nlohmann::json& entry : entries)
     if (text_at(entry, "pattern") == pattern.to_string()) total = std::max(total, count_at(entry, "expired"));
@@ -57,18 +57,18 @@ std::uint64_t expired_among(const nlohmann::json& entries, const RoutePattern& p
 nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
   DestinationState state = route.destination;
   for (const nlohmann::json& old : before) {
-    if (state.last_error_time || name_in(old) != route.name) continue;
+    if (state.last_error_time || parse_route_name(old) != route.name) continue;
     state.last_error = text_at(old, "error");  // The last error outlasts a restart.
     state.last_error_time = time_at(old, "error_time");
   }
   // The first element with this name is the most recent one.
-  const auto latest =
-      std::find_if(before.begin(), before.end(), [&](const nlohmann::json& old) { return name_in(old) == route.name; });
+  const auto latest = std::find_if(before.begin(), before.end(),
+                                   [&](const nlohmann::json& old) { return parse_route_name(old) == route.name; });
   if (latest != before.end()) {
     state.failing_since = failing_since(state, time_at(*latest, "failing_since"));
-    if (!state.success_percent) state.success_percent = percent_in(*latest);
+    if (!state.success_percent) state.success_percent = parse_success_percent(*latest);
   }
-  const std::uint64_t expired = expired_among(before, route.pattern) + route.expired;
+  const std::uint64_t expired = total_expired_events(before, route.pattern) + route.expired;
   nlohmann::json entry = json_object(
       {{"pattern", route.pattern.to_string()},
        {"name", route.name},
@@ -189,8 +189,8 @@ std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
   if (!entries.is_array()) return std::nullopt;
   std::vector<RouteState> routes;
   for (const nlohmann::json& entry : entries)
-    if (!text_at(entry, "pattern").empty()) add_route(route_in(entry), routes);
-  for (RouteState& route : routes) route.expired = expired_among(entries, route.pattern);
+    if (!text_at(entry, "pattern").empty()) add_route(parse_route_state(entry), routes);
+  for (RouteState& route : routes) route.expired = total_expired_events(entries, route.pattern);
   add_pauses(store, routes);
   return routes;
 }

@@ -12,7 +12,9 @@
 namespace waybill {
 namespace {
 
-std::string place_note(const std::string& source) { return fitted(notes::named(notes::kSourcePlace, source)); }
+std::string source_position_entry_name(const std::string& source) {
+  return fitted(notes::named(notes::kSourcePlace, source));
+}
 
 }  // namespace
 
@@ -27,13 +29,14 @@ std::string source_name(const Url& url) {
 }
 
 SourcePlace read_source_place(IEventQueries& store, const std::string& source) {
-  const nlohmann::json note = read_json_note(store, place_note(source));
+  const nlohmann::json note = read_json_note(store, source_position_entry_name(source));
   return {text_at(note, "checkpoint"), static_cast<std::size_t>(count_at(note, "wanted_bytes"))};
 }
 
 void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place) {
   const nlohmann::json note = json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}});
-  store.set_note(place_note(source), note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  store.set_note(source_position_entry_name(source),
+                 note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,

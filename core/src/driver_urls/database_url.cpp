@@ -1,3 +1,10 @@
+// Rewrites a database address in the syntax of another driver (JDBC, R2DBC, SQLAlchemy, Rails or Go's MySQL driver) as
+// a Waybill URL, so that users can paste the address that their application already has. For example,
+// `jdbc:p6spy:mysql://db/shop` becomes `mysql://db/shop`. The options after the `?` are left to driver_options.cpp.
+//
+// It also recognizes connection strings such as `host=db password=x`, which are not URLs, and finds the password in
+// them so that messages can hide it.
+
 #include "driver_urls/database_url.hpp"
 
 #include <algorithm>
@@ -10,18 +17,18 @@
 namespace waybill {
 namespace {
 
-constexpr std::string_view kDatabases = "postgres|postgresql|mysql|mariadb";
+constexpr std::string_view kDatabaseSchemes = "postgres|postgresql|mysql|mariadb";
 /// SQLAlchemy's drivers. Any other word behind a + may be a scheme that a program has registered.
-constexpr std::string_view kDrivers =
+constexpr std::string_view kSqlAlchemyDrivers =
     "psycopg|psycopg2|psycopg2cffi|psycopg_async|asyncpg|pg8000|"
     "mysqldb|pymysql|mysqlconnector|mariadbconnector|aiomysql|asyncmy|cymysql";
 /// Drivers that log, trace or pool, and hand the rest of the URL to the real driver.
-constexpr std::string_view kWrappers = "p6spy|log4jdbc|otel|tracing|aws-wrapper|pool|proxy";
+constexpr std::string_view kJavaWrapperDrivers = "p6spy|log4jdbc|otel|tracing|aws-wrapper|pool|proxy";
 /// How a driver chooses among several hosts. Waybill always looks for the one that takes writes.
 constexpr std::string_view kFailoverModes = "loadbalance|load-balance|replication|sequential|failover|aurora";
 
 /// Removes `WORD:` from the start of `text` if it is one of `words`.
-bool take_prefix(std::string_view& text, std::string_view words) {
+bool strip_scheme_prefix(std::string_view& text, std::string_view words) {
   const std::size_t colon = text.find(':');
   if (colon == std::string_view::npos || !is_among(text.substr(0, colon), words)) return false;
   text.remove_prefix(colon + 1);
@@ -35,8 +42,8 @@ std::string escaped_for_url(std::string_view text, std::string_view special) {
 }
 
 /// Reads what follows `jdbc:sqlite:`, which is a path without escapes, or SQLite's own `file:` URI.
-StandardUrl from_sqlite_driver(std::string_view text) {
-  const bool is_uri = take_prefix(text, "file");
+StandardUrl convert_jdbc_sqlite_url(std::string_view text) {
+  const bool is_uri = strip_scheme_prefix(text, "file");
   if (is_uri && text.starts_with("//localhost/")) text.remove_prefix(text.find('/', 2));
   const std::string_view path = text.substr(0, text.find('?'));
   const std::string_view query = text.substr(path.size());
@@ -49,7 +56,7 @@ StandardUrl from_sqlite_driver(std::string_view text) {
 
 /// Turns `address=(host=db)(port=3307)(type=primary)`, as MariaDB's driver reports its URL, into `db:3307`.
 /// An address with any other key stays, to be refused.
-std::string from_jdbc_address(std::string_view address) {
+std::string jdbc_address_to_host_port(std::string_view address) {
   if (!address.starts_with("address=(")) return std::string{address};
   std::string host;
   std::string port;
@@ -67,17 +74,17 @@ std::string from_jdbc_address(std::string_view address) {
 }
 
 /// Reads what follows `jdbc:mysql://`.
-std::string with_plain_hosts(std::string_view text) {
+std::string convert_jdbc_host_list(std::string_view text) {
   std::string_view hosts = text.substr(0, text.find_first_of("/?"));
   if (!hosts.starts_with("address=(") && hosts.find(",address=(") == std::string_view::npos) return std::string{text};
   text.remove_prefix(hosts.size());
   std::string plain;
-  while (!hosts.empty()) plain += (plain.empty() ? "" : ",") + from_jdbc_address(detail::cut_word(hosts, ','));
+  while (!hosts.empty()) plain += (plain.empty() ? "" : ",") + jdbc_address_to_host_port(detail::cut_word(hosts, ','));
   return plain.append(text);
 }
 
 /// Reads `USER:PASSWORD@tcp(HOST:PORT)/DATABASE?OPTIONS`, whose login has no escapes.
-std::optional<std::string> from_go_dsn(std::string_view text) {
+std::optional<std::string> convert_go_mysql_dsn(std::string_view text) {
   const bool has_scheme = text.starts_with("mysql://");  // golang-migrate writes it so, and escapes the login.
   if (has_scheme) text.remove_prefix(text.find('/') + 2);
   const std::size_t at = text.rfind('@');
@@ -110,38 +117,40 @@ std::optional<std::string> from_go_dsn(std::string_view text) {
 }  // namespace
 
 bool is_database_scheme(std::string_view scheme) {
-  return !scheme.empty() && detail::find_choice(scheme, kDatabases) == scheme;
+  return !scheme.empty() && detail::find_choice(scheme, kDatabaseSchemes) == scheme;
 }
 
 StandardUrl in_standard_form(std::string_view text) {
-  if (auto url = from_go_dsn(text)) return {std::move(*url), UrlDialect::go};
+  if (auto url = convert_go_mysql_dsn(text)) return {std::move(*url), UrlDialect::go};
   std::string_view rest = text;
   const bool is_jdbc = text.starts_with("jdbc:");
-  const bool is_java = take_prefix(rest, "jdbc|r2dbc");
-  for (bool is_wrapped = is_java; is_wrapped;) is_wrapped = take_prefix(rest, kWrappers);
-  if (is_java && take_prefix(rest, "tc"))
+  const bool is_java = strip_scheme_prefix(rest, "jdbc|r2dbc");
+  for (bool is_wrapped = is_java; is_wrapped;) is_wrapped = strip_scheme_prefix(rest, kJavaWrapperDrivers);
+  if (is_java && strip_scheme_prefix(rest, "tc"))
     return {.objection = "it starts a container and has no address; use the container's getJdbcUrl()"};
-  if (is_jdbc && take_prefix(rest, "sqlite")) return from_sqlite_driver(rest);
+  if (is_jdbc && strip_scheme_prefix(rest, "sqlite")) return convert_jdbc_sqlite_url(rest);
 
   std::string_view driver = detail::cut_word(rest, ':');
   std::string database{detail::cut_word(driver, '+')};
   if (database == "mysql2") database = "mysql";  // Rails names its driver.
-  if (!is_database_scheme(database) || !(driver.empty() || is_among(driver, kDrivers))) return {std::string{text}};
-  if (is_java) (void)take_prefix(rest, kFailoverModes);
+  if (!is_database_scheme(database) || !(driver.empty() || is_among(driver, kSqlAlchemyDrivers)))
+    return {std::string{text}};
+  if (is_java) (void)strip_scheme_prefix(rest, kFailoverModes);
   if (is_jdbc && database == "postgresql" && rest.find_first_of("/:@") >= rest.find('?'))
     return {database + "://localhost/" + std::string{rest}, UrlDialect::jdbc};
   if (!rest.starts_with("//")) return {std::string{text}};
-  if (is_jdbc) return {database + "://" + with_plain_hosts(rest.substr(2)), UrlDialect::jdbc};
+  if (is_jdbc) return {database + "://" + convert_jdbc_host_list(rest.substr(2)), UrlDialect::jdbc};
   return {database + ":" + std::string{rest}};
 }
 
 bool is_connection_string(std::string_view text) {
   const std::string_view front = text.substr(0, text.find_first_of(":/?"));
   if (front.find('=') != std::string_view::npos) return true;
-  return (is_among(front, kDatabases) || is_among(front, "pgsql|jdbc")) && !from_listed_password(text).empty();
+  return (is_among(front, kDatabaseSchemes) || is_among(front, "pgsql|jdbc")) &&
+         !connection_string_from_password_on(text).empty();
 }
 
-std::string_view from_listed_password(std::string_view text) {
+std::string_view connection_string_from_password_on(std::string_view text) {
   const std::string_view scheme = text.substr(0, text.find(':'));
   if (is_web_scheme(scheme) || scheme == "exec") return {};  // These have rules of their own.
   const std::string lower = in_lower_case(text);

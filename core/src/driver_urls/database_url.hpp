@@ -32,6 +32,6 @@ struct StandardUrl {
 [[nodiscard]] bool is_connection_string(std::string_view text);
 
 /// Returns such a list from its password to its end, since each driver quotes differently. Otherwise it is empty.
-[[nodiscard]] std::string_view from_listed_password(std::string_view text);
+[[nodiscard]] std::string_view connection_string_from_password_on(std::string_view text);
 
 }  // namespace waybill

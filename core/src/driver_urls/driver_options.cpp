@@ -1,3 +1,6 @@
+// Translates the options that other database drivers put into a URL, such as JDBC's `sslMode`, into Waybill's own
+// options. Options that only tune a driver are dropped, and unknown ones are kept so that they are refused later.
+
 #include "driver_urls/driver_options.hpp"
 
 #include <algorithm>
@@ -13,31 +16,32 @@ namespace waybill {
 namespace {
 
 /// An option with one of the `names` and `values`, in any letter case, becomes `name=value`.
-struct Translation {
+struct OptionTranslation {
   std::string_view names;
   std::string_view values;  ///< If it is empty, any value fits.
   std::string_view name;    ///< If it is empty, the option is dropped.
   std::string_view value;   ///< If it is empty, the value stays.
 };
 
-constexpr std::string_view kYes = "true|1|yes";
-constexpr std::string_view kNo = "false|0|no";
-constexpr std::string_view kMysqlModes = "sslMode|ssl-mode|ssl_mode";
-constexpr std::string_view kMysqlChecks = "verifyServerCertificate|ssl_verify_cert|ssl_verify_identity";
-constexpr std::string_view kTrustsAll = "org.postgresql.ssl.NonValidatingFactory";
+constexpr std::string_view kTrueSpellings = "true|1|yes";
+constexpr std::string_view kFalseSpellings = "false|0|no";
+constexpr std::string_view kMysqlTlsModeOptions = "sslMode|ssl-mode|ssl_mode";
+constexpr std::string_view kMysqlCertificateCheckOptions =
+    "verifyServerCertificate|ssl_verify_cert|ssl_verify_identity";
+constexpr std::string_view kNonValidatingSslFactory = "org.postgresql.ssl.NonValidatingFactory";
 
-constexpr std::array<Translation, 18> kPostgres{{
-    {"ssl", kNo, "sslmode", "disable"},
-    {"ssl", kYes, "sslmode", "require"},
+constexpr std::array<OptionTranslation, 18> kPostgresTranslations{{
+    {"ssl", kFalseSpellings, "sslmode", "disable"},
+    {"ssl", kTrueSpellings, "sslmode", "require"},
     {"ssl", "disable|allow|prefer|require|verify-ca|verify-full", "sslmode", ""},
     {"sslmode", "no-verify", "sslmode", "require"},
     {"sslaccept", "strict", "sslmode", "verify-full"},
     {"sslaccept", "accept_invalid_certs", "", ""},
     {"ApplicationName", "", "application_name", ""},
     {"targetServerType", "primary|master|preferPrimary|any", "", ""},
-    {"readOnly|useSSL", kNo, "", ""},
+    {"readOnly|useSSL", kFalseSpellings, "", ""},
     {"allowPublicKeyRetrieval", "", "", ""},
-    {"sslfactory", kTrustsAll, "", ""},
+    {"sslfactory", kNonValidatingSslFactory, "", ""},
     {"sslfactory", "org.postgresql.ssl.LibPQFactory", "", ""},
     {"sslMode", "", "sslmode", ""},
     {"sslNegotiation", "", "sslnegotiation", ""},
@@ -47,26 +51,26 @@ constexpr std::array<Translation, 18> kPostgres{{
     {"kerberosServerName", "", "krbsrvname", ""},
 }};
 
-constexpr std::array<Translation, 21> kMysql{{
-    {kMysqlModes, "disabled|disable", "tls", "off"},
-    {kMysqlModes, "preferred", "tls", "preferred"},
-    {kMysqlModes, "required|require|trust", "tls", "required"},
-    {kMysqlModes, "verify_ca|verify_identity|verify-ca|verify-full", "tls", "verify"},
-    {"useSSL|ssl|tls", kNo, "tls", "off"},
-    {"useSSL|requireSSL", kYes, "tls", "required"},
+constexpr std::array<OptionTranslation, 21> kMysqlTranslations{{
+    {kMysqlTlsModeOptions, "disabled|disable", "tls", "off"},
+    {kMysqlTlsModeOptions, "preferred", "tls", "preferred"},
+    {kMysqlTlsModeOptions, "required|require|trust", "tls", "required"},
+    {kMysqlTlsModeOptions, "verify_ca|verify_identity|verify-ca|verify-full", "tls", "verify"},
+    {"useSSL|ssl|tls", kFalseSpellings, "tls", "off"},
+    {"useSSL|requireSSL", kTrueSpellings, "tls", "required"},
     {"ssl|tls", R"(true|1|{"rejectUnauthorized":true})", "tls", "verify"},
     {"tls", "skip-verify", "tls", "required"},
-    {kMysqlChecks, kYes, "tls", "verify"},
-    {"requireSSL|verifyServerCertificate|ssl_verify_cert|ssl_verify_identity", kNo, "", ""},
+    {kMysqlCertificateCheckOptions, kTrueSpellings, "tls", "verify"},
+    {"requireSSL|verifyServerCertificate|ssl_verify_cert|ssl_verify_identity", kFalseSpellings, "", ""},
     {"sslaccept", "strict", "tls", "verify"},
     {"sslaccept", "accept_invalid_certs", "tls", "required"},
     {"ssl_ca|ssl-ca|sslca|sslcert|serverSslCert", "", "tls_ca", ""},
     {"ssl_cert|ssl-cert", "", "client_cert_file", ""},
-    {"allowCleartextPasswords|enable_cleartext_plugin", kYes, "cleartext", "yes"},
-    {"allowCleartextPasswords|enable_cleartext_plugin", kNo, "cleartext", "no"},
+    {"allowCleartextPasswords|enable_cleartext_plugin", kTrueSpellings, "cleartext", "yes"},
+    {"allowCleartextPasswords|enable_cleartext_plugin", kFalseSpellings, "cleartext", "no"},
     {"unix_socket|socketPath|localSocket", "", "socket", ""},
     // These permit something, so it is safe to drop them.
-    {"allowPublicKeyRetrieval|allowNativePasswords|allowOldPasswords", kYes, "", ""},
+    {"allowPublicKeyRetrieval|allowNativePasswords|allowOldPasswords", kTrueSpellings, "", ""},
     {"trustServerCertificate|disableSslHostnameVerification|allowFallbackToPlaintext", "", "", ""},
     {"permitMysqlScheme", "", "", ""},
     {"useConfigs", "maxPerformance", "", ""},
@@ -77,7 +81,9 @@ constexpr std::array<std::string_view, 10> kTlsModes{"disable",     "allow", "pr
                                                      "verify-full", "off",   "preferred", "required", "verify"};
 
 /// An unknown mode ranks highest, so that it stays and is refused.
-auto strictness(std::string_view mode) { return std::find(kTlsModes.begin(), kTlsModes.end(), in_lower_case(mode)); }
+auto tls_mode_strictness(std::string_view mode) {
+  return std::find(kTlsModes.begin(), kTlsModes.end(), in_lower_case(mode));
+}
 
 /// Of several modes of TLS the strictest counts. Of other options that mean the same, the last does.
 void set_option(Url& url, std::string_view name, std::string_view value) {
@@ -85,12 +91,12 @@ void set_option(Url& url, std::string_view name, std::string_view value) {
       std::find_if(url.query.begin(), url.query.end(), [&](const auto& one) { return one.first == name; });
   if (found == url.query.end())
     url.query.emplace_back(name, value);
-  else if ((name != "sslmode" && name != "tls") || strictness(value) > strictness(found->second))
+  else if ((name != "sslmode" && name != "tls") || tls_mode_strictness(value) > tls_mode_strictness(found->second))
     found->second = value;
 }
 
-void translate(Url& url, std::span<const Translation> table, std::string_view name, std::string_view value) {
-  const auto row = std::find_if(table.begin(), table.end(), [&](const Translation& one) {
+void translate(Url& url, std::span<const OptionTranslation> table, std::string_view name, std::string_view value) {
+  const auto row = std::find_if(table.begin(), table.end(), [&](const OptionTranslation& one) {
     return is_among(name, one.names) && (one.values.empty() || is_among(value, one.values));
   });
   if (row == table.end())
@@ -105,7 +111,7 @@ bool has_option(const Url& url, std::string_view names, std::string_view values 
   });
 }
 
-bool only_tunes(std::string_view name, std::string_view patterns) {
+bool is_tuning_option(std::string_view name, std::string_view patterns) {
   while (!patterns.empty()) {
     std::string_view pattern = detail::cut_word(patterns, '|');
     const bool is_prefix = pattern.ends_with('*');
@@ -127,17 +133,17 @@ void set_search_path(Url& url, std::string_view path) {
 
 void translate_for_postgres(const Url& given, UrlDialect dialect, Url& url) {
   // With ssl=true, pgJDBC checks the certificate, and libpq does not.
-  const bool ssl_verifies =
-      dialect == UrlDialect::jdbc && given.option("sslmode") == nullptr && !has_option(given, "sslfactory", kTrustsAll);
+  const bool ssl_verifies = dialect == UrlDialect::jdbc && given.option("sslmode") == nullptr &&
+                            !has_option(given, "sslfactory", kNonValidatingSslFactory);
   for (const auto& [name, value] : given.query) {
-    if (ssl_verifies && name == "ssl" && !is_among(value, kNo))
+    if (ssl_verifies && name == "ssl" && !is_among(value, kFalseSpellings))
       set_option(url, "sslmode", "verify-full");
     else if (is_among(name, "currentSchema|search_path"))
       set_search_path(url, value);
     else if (const std::string* earlier = url.option("options"); earlier != nullptr && name == "options")
       set_option(url, name, value + " " + *earlier);
     else
-      translate(url, kPostgres, name, value);
+      translate(url, kPostgresTranslations, name, value);
   }
 }
 
@@ -154,12 +160,13 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
     else if (name == "connect_timeout" && is_digits(value))
       set_option(url, name, value + "s");
     else
-      translate(url, kMysql, name, value);
+      translate(url, kMysqlTranslations, name, value);
   }
   // With useSsl=true, MariaDB's driver checks the certificate, and MySQL's does not.
   const bool is_of_mariadb =
       dialect == UrlDialect::jdbc && (url.scheme == "mariadb" || has_option(given, "permitMysqlScheme|serverSslCert"));
-  if (is_of_mariadb && has_option(given, "useSsl", kYes) && !has_option(given, "trustServerCertificate", kYes))
+  if (is_of_mariadb && has_option(given, "useSsl", kTrueSpellings) &&
+      !has_option(given, "trustServerCertificate", kTrueSpellings))
     set_option(url, "tls", "verify");
   // A driver that is given an authority checks the server against it.
   if (given.option("tls_ca") == nullptr && url.option("tls_ca") != nullptr && url.option("tls") == nullptr)
@@ -169,7 +176,7 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
     std::erase_if(url.query, [](const auto& one) { return is_among(one.first, "allowPublicKeyRetrieval"); });
 }
 
-bool only_tunes_sqlite(std::string_view name, std::string_view value) {
+bool is_sqlite_tuning_option(std::string_view name, std::string_view value) {
   // Waybill has these two options as well, with other values.
   if (name == "busy_timeout") return is_digits(value);
   if (name == "synchronous") return is_digits(value) || is_among(value, "off|extra");
@@ -182,14 +189,14 @@ bool only_tunes_sqlite(std::string_view name, std::string_view value) {
   if (name == "mode") return is_among(value, "rw|rwc");
   if (is_among(name, "locking|locking_mode")) return is_among(value, "normal");
   if (is_among(name, "secure_delete|query_only|immutable|nolock")) return is_among(value, "false|0|no|off");
-  return only_tunes(name, kSqliteTuning);
+  return is_tuning_option(name, kSqliteTuning);
 }
 
 }  // namespace
 
 void translate_driver_options(Url& url, UrlDialect dialect) {
   if (url.scheme == "sqlite" && dialect == UrlDialect::jdbc)
-    std::erase_if(url.query, [](const auto& one) { return only_tunes_sqlite(one.first, one.second); });
+    std::erase_if(url.query, [](const auto& one) { return is_sqlite_tuning_option(one.first, one.second); });
   if (!url.has_authority || !is_database_scheme(url.scheme)) return;
   // Such an option may be the end of a password that was not escaped, and messages hide that only while it is there.
   const auto ends_login = [&](const auto& one) {
@@ -201,7 +208,7 @@ void translate_driver_options(Url& url, UrlDialect dialect) {
   for (auto& option : std::exchange(url.query, {})) {
     if (option.first == "password")
       url.password = option.second;
-    else if (!only_tunes(option.first, kServerTuning))
+    else if (!is_tuning_option(option.first, kServerTuning))
       given.query.push_back(std::move(option));
   }
   if (url.scheme.starts_with("postgres")) return translate_for_postgres(given, dialect, url);

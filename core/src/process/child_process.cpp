@@ -40,11 +40,11 @@ namespace {
 
 using SteadyClock = std::chrono::steady_clock;
 
-constexpr std::chrono::milliseconds kTermGrace{500};  ///< The time between SIGTERM and SIGKILL.
+constexpr std::chrono::milliseconds kSigtermGracePeriod{500};  ///< The time between SIGTERM and SIGKILL.
 constexpr const char* kShell = "/bin/sh";
 constexpr int kStatusFd = 3;
 /// The trap lets the shell outlive a SIGTERM to its group for as long as the program does.
-constexpr const char* kReportStatus = R"(trap : TERM; "$@" 3>&-; echo $? >&3)";
+constexpr const char* kStatusReportingScript = R"(trap : TERM; "$@" 3>&-; echo $? >&3)";
 
 /// Returns whether the host ignores SIGCHLD, or has a handler that may reap any child. A child's status is then lost.
 bool host_may_reap_children() {
@@ -103,29 +103,29 @@ bool open_pipe(Pipe& pipe) {
 
 /// Blocks SIGPIPE on this thread while it lives, and discards one that is raised meanwhile. Otherwise a write to a
 /// program that has closed its input would end this process.
-class WithoutSigpipe {
+class SigpipeBlocker {
  public:
-  WithoutSigpipe() {
+  SigpipeBlocker() {
     sigemptyset(&sigpipe_);
     sigaddset(&sigpipe_, SIGPIPE);
     sigset_t pending;
     sigpending(&pending);
     was_pending_ = sigismember(&pending, SIGPIPE) == 1;
-    pthread_sigmask(SIG_BLOCK, &sigpipe_, &before_);
+    pthread_sigmask(SIG_BLOCK, &sigpipe_, &previous_signal_mask_);
   }
-  ~WithoutSigpipe() {
+  ~SigpipeBlocker() {
     const timespec now{};
     if (!was_pending_)
       while (sigtimedwait(&sigpipe_, nullptr, &now) < 0 && errno == EINTR) {
       }
-    pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+    pthread_sigmask(SIG_SETMASK, &previous_signal_mask_, nullptr);
   }
-  WithoutSigpipe(const WithoutSigpipe&) = delete;
-  WithoutSigpipe& operator=(const WithoutSigpipe&) = delete;
+  SigpipeBlocker(const SigpipeBlocker&) = delete;
+  SigpipeBlocker& operator=(const SigpipeBlocker&) = delete;
 
  private:
   sigset_t sigpipe_{};
-  sigset_t before_{};
+  sigset_t previous_signal_mask_{};
   bool was_pending_{false};
 };
 
@@ -151,8 +151,8 @@ class SpawnAttributes {
   SpawnAttributes(const SpawnAttributes&) = delete;
   SpawnAttributes& operator=(const SpawnAttributes&) = delete;
 
-  void use(int fd, int as) { posix_spawn_file_actions_adddup2(&actions_, fd, as); }
-  void discard(int fd) { posix_spawn_file_actions_addopen(&actions_, fd, "/dev/null", O_WRONLY, 0); }
+  void redirect(int fd, int as) { posix_spawn_file_actions_adddup2(&actions_, fd, as); }
+  void redirect_to_null(int fd) { posix_spawn_file_actions_addopen(&actions_, fd, "/dev/null", O_WRONLY, 0); }
   [[nodiscard]] const posix_spawnattr_t* attributes() const { return &attributes_; }
   [[nodiscard]] const posix_spawn_file_actions_t* actions() const { return &actions_; }
 
@@ -161,7 +161,7 @@ class SpawnAttributes {
   posix_spawn_file_actions_t actions_{};
 };
 
-std::vector<char*> pointers(std::vector<std::string>& texts) {
+std::vector<char*> c_string_pointers(std::vector<std::string>& texts) {
   std::vector<char*> list;
   for (std::string& text : texts) list.push_back(text.data());
   list.push_back(nullptr);
@@ -171,7 +171,7 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
 /// A started program and the ends of its pipes that are ours.
 class Child {
  public:
-  explicit Child(KeptOutput kept) : kept_(kept) {}
+  explicit Child(KeptOutput kept) : output_to_keep_(kept) {}
 
   /// Starts the program. Returns 0, or the error number.
   int start(std::vector<std::string> command, std::vector<std::string> environment) {
@@ -179,21 +179,22 @@ class Child {
     Pipe output;
     if (!open_pipe(input) || !open_pipe(output)) return errno;
     SpawnAttributes attributes;
-    attributes.use(input.read.get(), STDIN_FILENO);
-    attributes.use(output.write.get(), STDOUT_FILENO);
-    kept_.errors ? attributes.use(output.write.get(), STDERR_FILENO) : attributes.discard(STDERR_FILENO);
+    attributes.redirect(input.read.get(), STDIN_FILENO);
+    attributes.redirect(output.write.get(), STDOUT_FILENO);
+    output_to_keep_.errors ? attributes.redirect(output.write.get(), STDERR_FILENO)
+                           : attributes.redirect_to_null(STDERR_FILENO);
     // If the host may reap children, waitpid() can miss the exit status. The host's signal handling is not ours to
     // change, so a shell in between waits for the program and writes the status to a pipe.
     Pipe status;
     if (const std::string file = host_may_reap_children() && is_program(kShell) ? find_program(command[0]) : "";
         !file.empty()) {
       if (!open_pipe(status)) return errno;
-      attributes.use(status.write.get(), kStatusFd);
+      attributes.redirect(status.write.get(), kStatusFd);
       command[0] = file;
-      command.insert(command.begin(), {kShell, "-c", kReportStatus, kShell});
+      command.insert(command.begin(), {kShell, "-c", kStatusReportingScript, kShell});
     }
-    const std::vector<char*> argv = pointers(command);
-    const std::vector<char*> envp = pointers(environment);
+    const std::vector<char*> argv = c_string_pointers(command);
+    const std::vector<char*> envp = c_string_pointers(environment);
     const int error =
         posix_spawnp(&pid_, argv[0], attributes.actions(), attributes.attributes(), argv.data(), envp.data());
     if (error != 0) return error;
@@ -208,12 +209,12 @@ class Child {
   }
 
   /// Writes the input and reads the output until the program ends. Returns false if the deadline comes first. When the
-  /// delivery is interrupted, it sends SIGTERM and sets the deadline to kTermGrace from then.
+  /// delivery is interrupted, it sends SIGTERM and sets the deadline to kSigtermGracePeriod from then.
   bool communicate(std::string_view input, SteadyClock::time_point deadline, std::string& output) {
     for (;;) {
       if (is_delivery_interrupted() && !std::exchange(interrupted_, true)) {
         ::kill(-pid_, SIGTERM);
-        deadline = SteadyClock::now() + kTermGrace;
+        deadline = SteadyClock::now() + kSigtermGracePeriod;
       }
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - SteadyClock::now()).count();
       if (left <= 0) return false;
@@ -263,7 +264,7 @@ class Child {
   }
 
   void write_input(std::string_view& input) {
-    const WithoutSigpipe guard;
+    const SigpipeBlocker guard;
     const ssize_t count = ::write(input_.get(), input.data(), input.size());
     if (count > 0) input.remove_prefix(static_cast<std::size_t>(count));
     if (count < 0 && errno != EAGAIN && errno != EINTR) input = {};  // it does not want the rest
@@ -277,11 +278,11 @@ class Child {
       if (count == 0) output_.close();  // poll leaves it out from now on
       if (count <= 0) return;
       output.append(buffer.data(), static_cast<std::size_t>(count));
-      if (output.size() > 2 * kept_.bytes) output.erase(0, output.size() - kept_.bytes);
+      if (output.size() > 2 * output_to_keep_.bytes) output.erase(0, output.size() - output_to_keep_.bytes);
     }
   }
 
-  KeptOutput kept_;
+  KeptOutput output_to_keep_;
   pid_t pid_{0};
   Fd pidfd_;
   Fd input_;
@@ -302,41 +303,41 @@ class RunningPrograms {
   /// Call it before starting a program. If it returns false, the program must not start. Otherwise leave() must follow.
   bool enter() {
     const std::lock_guard lock(mutex_);
-    if (!ended_) ++count_;
+    if (!ended_) ++program_count_;
     return !ended_;
   }
   void add(pid_t group) {
     const std::lock_guard lock(mutex_);
-    groups_.insert(group);
+    process_groups_.insert(group);
     if (ended_) ::kill(-group, SIGKILL);
   }
   /// Call it before the program is reaped, since its process id may be reused afterwards. Pass 0 if it did not start.
   /// Returns whether end() has been called.
   bool leave(pid_t group) {
     const std::lock_guard lock(mutex_);
-    if (groups_.erase(group) != 0 && ended_) ::kill(-group, SIGKILL);  // its children may have outlasted it
-    --count_;
-    left_.notify_all();
+    if (process_groups_.erase(group) != 0 && ended_) ::kill(-group, SIGKILL);  // its children may have outlasted it
+    --program_count_;
+    program_left_.notify_all();
     return ended_;
   }
 
   /// Ends all programs with SIGTERM and then SIGKILL, and lets no further one start. Returns whether any was running.
   bool end() {
     std::unique_lock lock(mutex_);
-    const bool any = count_ != 0;
+    const bool any = program_count_ != 0;
     ended_ = true;
     for (const int signal : {SIGTERM, SIGKILL}) {
-      for (const pid_t group : groups_) ::kill(-group, signal);
-      left_.wait_for(lock, kTermGrace, [this] { return count_ == 0; });
+      for (const pid_t group : process_groups_) ::kill(-group, signal);
+      program_left_.wait_for(lock, kSigtermGracePeriod, [this] { return program_count_ == 0; });
     }
     return any;
   }
 
  private:
   std::mutex mutex_;
-  std::condition_variable left_;
-  std::set<pid_t> groups_;
-  std::size_t count_{0};  ///< It includes programs that are being started, and have no group yet.
+  std::condition_variable program_left_;
+  std::set<pid_t> process_groups_;
+  std::size_t program_count_{0};  ///< It includes programs that are being started, and have no group yet.
   bool ended_{false};
 };
 

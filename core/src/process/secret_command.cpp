@@ -19,7 +19,7 @@ constexpr std::size_t kLongestSecret = 65536;
 
 /// One run of a password command, shared by all threads that need the password at that time. So connections that open
 /// together start the program only once. The first thread to get the mutex runs it, and the others use its result.
-struct PasswordRun {
+struct SharedPasswordCommandRun {
   std::mutex mutex;
   std::string password;
   std::string failure;
@@ -58,9 +58,9 @@ std::string run_secret_command(const std::string& option, const std::string& com
 
 std::string password_from_command(const std::string& command, Duration limit) {
   static std::mutex mutex;
-  static auto& running = *new std::map<std::pair<std::string, Duration>, std::shared_ptr<PasswordRun>>;
+  static auto& running = *new std::map<std::pair<std::string, Duration>, std::shared_ptr<SharedPasswordCommandRun>>;
   std::unique_lock list_lock(mutex);
-  const auto run = running.try_emplace({command, limit}, std::make_shared<PasswordRun>()).first->second;
+  const auto run = running.try_emplace({command, limit}, std::make_shared<SharedPasswordCommandRun>()).first->second;
   list_lock.unlock();
 
   const std::lock_guard run_lock(run->mutex);

@@ -12,7 +12,7 @@ struct Evidence {
   /// What the URL of the event's route, or of the requested subscription, says about where the event went.
   Reach reach{Reach::unknown};
   /// A subscription wants the event too, and the request does not say whether route or subscription is meant.
-  bool has_two_ways{false};
+  bool has_route_and_subscription{false};
   bool kind_has_arrived{false};    ///< The other side has another event of its kind.
   bool route_has_arrived{false};   ///< The other side has another event of its route.
   bool is_selected{false};         ///< The caller has said which events the other side gets, and this is one.
@@ -34,10 +34,10 @@ enum class Attribution {
     return known.route_has_arrived || known.is_selected || known.is_named_by_number ? to_be_resent : missing;
   if (known.reach == Reach::elsewhere) {
     // Its kind gets here all the same if the routes have changed, or through a mirror or a subscription.
-    if (!known.kind_has_arrived) return known.has_two_ways ? uncertain : elsewhere;
-    return known.is_selected && !known.has_two_ways ? missing : uncertain;
+    if (!known.kind_has_arrived) return known.has_route_and_subscription ? uncertain : elsewhere;
+    return known.is_selected && !known.has_route_and_subscription ? missing : uncertain;
   }
-  if (known.has_two_ways) return uncertain;
+  if (known.has_route_and_subscription) return uncertain;
   if (known.kind_has_arrived || known.is_named_by_number) return to_be_resent;
   if (!known.is_selected) return uncertain;
   if (known.route_has_arrived) return to_be_resent;

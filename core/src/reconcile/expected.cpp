@@ -1,3 +1,6 @@
+// Reads the store's side of a reconciliation, which compares a store with what a receiver has got. The "expected"
+// events are those that the store counts as delivered, and that the receiver should therefore have.
+
 #include "reconcile/expected.hpp"
 
 #include <algorithm>
@@ -20,13 +23,13 @@ namespace {
 
 using PackedNumbers = std::array<std::int64_t, 10>;
 
-detail::IEventWalk* walk_of(IEventRepository& store) { return dynamic_cast<detail::IEventWalk*>(store.care()); }
+detail::IEventWalk* event_walk_of(IEventRepository& store) { return dynamic_cast<detail::IEventWalk*>(store.care()); }
 
 void for_each_event(IEventRepository& store, const EventFilter& filter, const std::function<void(Event&)>& visit) {
   const auto visit_all = [&](std::span<Event> events) {
     for (Event& event : events) visit(event);
   };
-  if (detail::IEventWalk* table = walk_of(store)) return table->walk(filter, visit_all);
+  if (detail::IEventWalk* table = event_walk_of(store)) return table->walk(filter, visit_all);
   for (Page page{kEventsAtOnce, false, {}, false};;) {
     std::vector<Event> events = store.query(filter, page);
     if (events.empty()) return;
@@ -72,11 +75,11 @@ Timestamp sent_time(const Event& event) {
 
 // Reads the events that a request selects, of the routes or of one subscription, and adds those that should have
 // arrived to an external sort.
-class ExpectedReader {
+class ExpectedEventReader {
  public:
-  ExpectedReader(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
-                 detail::ExternalSort& by_number)
-      : store_(store), request_(request), paths_(paths), by_number_(by_number) {}
+  ExpectedEventReader(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
+                      detail::ExternalSort& by_number)
+      : store_(store), request_(request), paths_(paths), sorted_by_event_number_(by_number) {}
 
   std::uint64_t read_routed() {
     const UnwrittenDeliveries unwritten(store_);
@@ -84,7 +87,7 @@ class ExpectedReader {
       unwritten.apply(event);
       take(event);
     });
-    return undelivered_;
+    return undelivered_count_;
   }
 
   std::uint64_t read_subscribed() {
@@ -107,14 +110,14 @@ class ExpectedReader {
         take(event);
       }
     }
-    return undelivered_;
+    return undelivered_count_;
   }
 
  private:
   void take(const Event& event) {
     if (event.publish_status == Status::cancelled || !request_.search.passes(glance_at(event))) return;
     if (event.publish_status != Status::succeeded && !request_.include_undelivered) {
-      ++undelivered_;
+      ++undelivered_count_;
       return;
     }
     const Timestamp sent = sent_time(event);
@@ -123,14 +126,14 @@ class ExpectedReader {
                        std::min(event.create_time, sent),
                        paths_.of(event),
                        event.topic.value_or("")};
-    by_number_.add(truncate_with_hash(event.event_no), one.packed());
+    sorted_by_event_number_.add(truncate_with_hash(event.event_no), one.packed());
   }
 
   IEventRepository& store_;
   const ReconcileRequest& request_;
   DeliveryPaths& paths_;
-  detail::ExternalSort& by_number_;
-  std::uint64_t undelivered_{0};
+  detail::ExternalSort& sorted_by_event_number_;
+  std::uint64_t undelivered_count_{0};
 };
 
 }  // namespace
@@ -145,7 +148,7 @@ std::string Expected::packed() const {
                               static_cast<std::int64_t>(path.kind),
                               path.route,
                               static_cast<std::int64_t>(path.reach),
-                              path.has_two_ways ? 1 : 0};
+                              path.has_route_and_subscription ? 1 : 0};
   std::string bytes(sizeof numbers, '\0');
   std::memcpy(bytes.data(), numbers.data(), sizeof numbers);
   return bytes.append(event.event_no).append(topic).append(event.event_type);
@@ -155,7 +158,8 @@ Expected Expected::unpacked(std::string_view bytes) {
   PackedNumbers numbers{};
   std::memcpy(numbers.data(), bytes.data(), sizeof numbers);
   bytes.remove_prefix(sizeof numbers);
-  const auto [is_live, id, sent, first, number_size, topic_size, kind, route, reach, has_two_ways] = numbers;
+  const auto [is_live, id, sent, first, number_size, topic_size, kind, route, reach, has_route_and_subscription] =
+      numbers;
   const auto cut = [&bytes](std::int64_t size) {
     std::string text{bytes.substr(0, static_cast<std::size_t>(size))};
     bytes.remove_prefix(text.size());
@@ -164,7 +168,7 @@ Expected Expected::unpacked(std::string_view bytes) {
   Expected one{{.id = id, .event_no = cut(number_size), .archived = is_live == 0},
                Timestamp{Duration{first}},
                {static_cast<std::uint64_t>(kind), static_cast<std::uint32_t>(route), static_cast<Reach>(reach),
-                has_two_ways != 0},
+                has_route_and_subscription != 0},
                cut(topic_size)};
   one.event.event_type = bytes;
   if (sent > 0) one.event.time = Timestamp{Duration{sent}};
@@ -173,14 +177,14 @@ Expected Expected::unpacked(std::string_view bytes) {
 
 std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
                             detail::ExternalSort& by_number) {
-  ExpectedReader reader(store, request, paths, by_number);
+  ExpectedEventReader reader(store, request, paths, by_number);
   return request.search.subscription.empty() ? reader.read_routed() : reader.read_subscribed();
 }
 
 // The stored position covers archived events as well as purged ones. A purge removes archived events by age, so it has
 // not got past the oldest event in the archive.
 std::optional<Timestamp> purged_until(IEventRepository& store) {
-  detail::IEventWalk* table = walk_of(store);
+  detail::IEventWalk* table = event_walk_of(store);
   const std::optional<Timestamp> archived = table != nullptr ? table->oldest_archived() : std::nullopt;
   const std::optional<Position> gone = parse_position(store.note(notes::kGone).value_or(""));
   if (!gone) return archived;

@@ -1,6 +1,6 @@
 // A merge sort in bounded memory. Entries collect in a buffer, which is sorted and written to a temporary file (a run)
-// when it is full. Whenever a level has kRunsOfLevel runs, they are merged into one run of the next level, which keeps
-// the number of open files small. Reading merges the runs that are left.
+// when it is full. Whenever a level has kRunsPerMergeLevel runs, they are merged into one run of the next level, which
+// keeps the number of open files small. Reading merges the runs that are left.
 
 #include "waybill/detail/external_sort.hpp"
 
@@ -16,7 +16,7 @@ namespace waybill::detail {
 namespace {
 
 constexpr std::size_t kSortBufferBytes = std::size_t{1} << 20U;
-constexpr std::size_t kRunsOfLevel = 12;
+constexpr std::size_t kRunsPerMergeLevel = 12;
 
 [[noreturn]] void fail_to_sort(int code) {
   throw std::system_error(code, std::generic_category(), "can't sort in a temporary file (TMPDIR names its directory)");
@@ -105,7 +105,7 @@ void ExternalSort::spill() {
     run->rewind();
     Runs& level = height < levels_.size() ? levels_[height] : levels_.emplace_back();
     level.push_back(std::move(run));
-    if (level.size() < kRunsOfLevel) return;
+    if (level.size() < kRunsPerMergeLevel) return;
     run = std::make_unique<Run>();
     while (const std::optional<Entry> entry = take_smallest(level)) run->write(*entry);
   }

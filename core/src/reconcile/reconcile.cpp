@@ -41,7 +41,7 @@ class Comparison {
 
   Reconciliation run() {
     look_up();
-    judge_absent(coverage());
+    classify_absent_events(coverage());
     const bool is_purged = account_for_purge();
     if (result_.arrived == 0) explain_no_arrival();
     if (result_.missing > 0)
@@ -71,7 +71,7 @@ class Comparison {
           ++result_.arrived;
           paths_.note_arrival(one.path);
         } else {
-          absent_.add(detail::hex_digits(static_cast<std::uint64_t>(one.event.id)), events[at]);
+          absent_events_.add(detail::hex_digits(static_cast<std::uint64_t>(one.event.id)), events[at]);
         }
       }
     }
@@ -88,10 +88,10 @@ class Comparison {
     return {known.complete_from, known.reason + "; if you know how long it keeps them, say so with --kept-for"};
   }
 
-  void judge_absent(const Coverage& known) {
+  void classify_absent_events(const Coverage& known) {
     std::uint64_t forgotten = 0;
     std::uint64_t unattributed = 0;
-    while (const auto entry = absent_.next()) {
+    while (const auto entry = absent_events_.next()) {
       const Expected one = Expected::unpacked(entry->second);
       const Attribution attribution = attribute(paths_.evidence_for(one.path));
       if (attribution == Attribution::elsewhere)
@@ -107,25 +107,26 @@ class Comparison {
       else
         report_missing(one.event, attribution == Attribution::to_be_resent);
     }
-    send_batch();
+    resend_batch();
     result_.too_old = forgotten + unattributed;
     note(forgotten, " can't be judged: " + known.reason);
     note(unattributed, " can't be judged: the archive does not record which subscriptions got an event");
     note(result_.elsewhere, " not expected: the URL of the route or subscription names another place");
     explain_uncertain();
     if (!request_.send_again) return;
-    note(unproven_,
+    note(unproven_count_,
          " not sent again: no arrival shows that the destination leads to this side. If you know that it does, use " +
              std::string{subscription_.empty() ? "`waybill send --again`" : "`waybill replay`"});
-    note(archived_, " not sent again: the archive's events can't be sent");
-    note(result_.missing - archived_ - unproven_ - result_.sent_again,
-         " not sent again: " + (refusal_.empty() ? "changed meanwhile, or no longer wanted" : refusal_));
+    note(archived_count_, " not sent again: the archive's events can't be sent");
+    note(result_.missing - archived_count_ - unproven_count_ - result_.sent_again,
+         " not sent again: " +
+             (resend_refusal_reason_.empty() ? "changed meanwhile, or no longer wanted" : resend_refusal_reason_));
   }
 
   void count_uncertain(const Expected& one) {
     ++result_.uncertain;
-    if (one.path.has_two_ways)
-      ++of_two_ways_;
+    if (one.path.has_route_and_subscription)
+      ++uncertain_route_or_subscription_count_;
     else if (uncertain_kinds_.size() < kMostExamples)
       uncertain_kinds_.insert(printable_line(one.event.event_type + (one.topic.empty() ? "" : " in " + one.topic)));
   }
@@ -133,9 +134,10 @@ class Comparison {
   void explain_uncertain() {
     std::string kinds;
     for (const std::string& kind : uncertain_kinds_) kinds.append(kinds.empty() ? "" : ", ").append(kind);
-    note(result_.uncertain - of_two_ways_, " can't be judged: nothing shows that this side gets events such as " +
-                                               kinds + "; select those that it gets with --route, --topic or --type");
-    note(of_two_ways_,
+    note(result_.uncertain - uncertain_route_or_subscription_count_,
+         " can't be judged: nothing shows that this side gets events such as " + kinds +
+             "; select those that it gets with --route, --topic or --type");
+    note(uncertain_route_or_subscription_count_,
          " can't be judged: a route and a subscription both take them; name the one that leads to this side with "
          "--route or --subscription");
   }
@@ -143,22 +145,22 @@ class Comparison {
   void report_missing(const MissingEvent& event, bool may_be_resent) {
     ++result_.missing;
     if (request_.on_missing) request_.on_missing(event);
-    if (event.archived) ++archived_;
-    if (!event.archived && !may_be_resent) ++unproven_;
-    if (!request_.send_again || event.archived || !may_be_resent || !refusal_.empty()) return;
-    batch_.emplace(event.id, event.event_no);
-    if (batch_.size() == kEventsAtOnce) send_batch();
+    if (event.archived) ++archived_count_;
+    if (!event.archived && !may_be_resent) ++unproven_count_;
+    if (!request_.send_again || event.archived || !may_be_resent || !resend_refusal_reason_.empty()) return;
+    resend_batch_.emplace(event.id, event.event_no);
+    if (resend_batch_.size() == kEventsAtOnce) resend_batch();
   }
 
-  void send_batch() {
-    if (batch_.empty()) return;
+  void resend_batch() {
+    if (resend_batch_.empty()) return;
     ChangeRequest change{.again = true};
     change.search.filter.statuses = {Status::succeeded};
     std::vector<std::int64_t>& ids = change.search.filter.ids.emplace();
-    for (const auto& [id, number] : batch_) ids.push_back(id);
+    for (const auto& [id, number] : resend_batch_) ids.push_back(id);
     // After a purge, the id may belong to another event.
     change.search.tests.emplace_back([this](const EventSummary& event) {
-      return batch_.contains({event.id, std::string{event.event_no}});
+      return resend_batch_.contains({event.id, std::string{event.event_no}});
     });
     try {
       result_.sent_again += subscription_.empty()
@@ -166,9 +168,9 @@ class Comparison {
                                 : replay_events(store_, require_subscription(store_, subscription_), change);
     } catch (const StorageError& error) {
       if (error.code() != ErrorCode::invalid) throw;
-      refusal_ = error.what();  // The caller still needs the list, to send them in another way.
+      resend_refusal_reason_ = error.what();  // The caller still needs the list, to send them in another way.
     }
-    batch_.clear();
+    resend_batch_.clear();
   }
 
   /// Returns whether the store's records show that a purge has reached the period that was asked for.
@@ -212,17 +214,17 @@ class Comparison {
   const std::string& subscription_;
   Timestamp start_{store_.now()};
   DeliveryPaths paths_{store_, arrivals_, request_};
-  detail::ExternalSort absent_;
-  std::set<std::pair<std::int64_t, std::string>> batch_;  ///< These ids and numbers are about to be sent again.
+  detail::ExternalSort absent_events_;
+  std::set<std::pair<std::int64_t, std::string>> resend_batch_;  ///< These ids and numbers are about to be sent again.
   // The number of missing events that are in the archive.
-  std::uint64_t archived_{0};
+  std::uint64_t archived_count_{0};
   // The number of other missing events that must not be sent again.
-  std::uint64_t unproven_{0};
+  std::uint64_t unproven_count_{0};
   // The number of uncertain events that a subscription wants too.
-  std::uint64_t of_two_ways_{0};
+  std::uint64_t uncertain_route_or_subscription_count_{0};
   // Examples of the kinds of the other uncertain events.
   std::set<std::string> uncertain_kinds_;
-  std::string refusal_;  ///< Why the store sends nothing again.
+  std::string resend_refusal_reason_;  ///< Why the store sends nothing again.
   Reconciliation result_;
 };
 

@@ -1,3 +1,7 @@
+// Works out by which route or subscription each event has left the store, for a reconciliation with a receiver (the
+// "other side"). From the events that did arrive, it collects evidence on whether an absent one was meant for that
+// receiver at all.
+
 #include "reconcile/ways.hpp"
 
 #include <algorithm>
@@ -25,7 +29,7 @@ DeliveryPaths::DeliveryPaths(IEventRepository& store, const IArrivals& arrivals,
   add_routes(store, arrivals);
   if constexpr (kWithSubscriptions)
     if (!request.search.routes_only && has_readable_subscriptions(store))
-      for (const Subscription& one : Subscriptions(store).all()) subscribed_.push_back(one.wants);
+      for (const Subscription& one : Subscriptions(store).all()) subscription_filters_.push_back(one.wants);
 }
 
 // The routes that relays have recorded come before the configured ones, which may never have run.
@@ -48,8 +52,8 @@ DeliveryPath DeliveryPaths::of(const Event& event) {
   DeliveryPath path{detail::fnv1a(event.publish_channel + '\n' + event.topic.value_or("") + '\n' + event.event_type),
                     static_cast<std::uint32_t>(route)};
   compared_routes_.insert(path.route);
-  path.has_two_ways =
-      std::ranges::any_of(subscribed_, [&](const SubscriptionFilter& one) { return one.wants_kind(event); });
+  path.has_route_and_subscription =
+      std::ranges::any_of(subscription_filters_, [&](const SubscriptionFilter& one) { return one.wants_kind(event); });
   if (route == destinations_.size()) return path;
   if (const Destination& destination = destinations_[route]; destination.reach_of)
     path.reach = destination.reach_of(event);
@@ -66,7 +70,7 @@ void DeliveryPaths::note_arrival(const DeliveryPath& path) {
 Evidence DeliveryPaths::evidence_for(const DeliveryPath& path) const {
   const Search& search = request_.search;
   return {.reach = path.reach,
-          .has_two_ways = path.has_two_ways,
+          .has_route_and_subscription = path.has_route_and_subscription,
           .kind_has_arrived = arrived_kinds_.contains(path.kind),
           .route_has_arrived = arrived_routes_.contains(path.route),
           .is_selected = search.filter.topic || search.filter.event_type || !search.tests.empty() ||

@@ -14,7 +14,7 @@ struct DeliveryPath {
   std::uint64_t kind{0};  ///< The hash of its channel, topic and type.
   std::uint32_t route{0};
   Reach reach{Reach::unknown};
-  bool has_two_ways{false};
+  bool has_route_and_subscription{false};
 };
 
 /// Finds the path of each compared event, and remembers the routes and kinds of the events that have arrived. From
@@ -41,7 +41,7 @@ class DeliveryPaths {
   const ReconcileRequest& request_;
   std::vector<Destination> destinations_;
   /// The subscriptions' filters. The list is empty if the request names a route or a subscription.
-  std::vector<SubscriptionFilter> subscribed_;
+  std::vector<SubscriptionFilter> subscription_filters_;
   /// Some route sends directly to a server of the other side's kind, so routes to other kinds are assumed not to lead
   /// there.
   bool has_direct_destination_{false};

@@ -21,7 +21,7 @@ inline constexpr Duration kLocalTimeMargin = std::chrono::hours{14};
 class AgeLimit {
  public:
   explicit AgeLimit(const StoreTraits& store)
-      : zone_margin_(store.may_have_local_times ? kLocalTimeMargin : Duration{0}) {}
+      : time_zone_margin_(store.may_have_local_times ? kLocalTimeMargin : Duration{0}) {}
 
   /// Compares the store's clock with a stopwatch to detect steps forward, which must not make events older.
   void observe_clock(Timestamp now, Duration stopwatch);
@@ -31,7 +31,7 @@ class AgeLimit {
   void note(const Event& event, const Settlement& settlement, Timestamp now);
 
  private:
-  struct Known {
+  struct RememberedAgeStart {
     Timestamp start;
     // These tell another event with the same id, and one that an operator has retried or sent again.
     Timestamp created;
@@ -39,13 +39,13 @@ class AgeLimit {
     std::int32_t failures;
   };
 
-  [[nodiscard]] Timestamp start_of(const Event& event, Timestamp now) const;
+  [[nodiscard]] Timestamp age_start_of(const Event& event, Timestamp now) const;
 
-  Duration zone_margin_;           ///< The margin for times in an unknown zone, or 0.
-  std::optional<Timestamp> zero_;  ///< The clock showed this when the stopwatch showed 0.
-  Duration skipped_{0};            ///< The sum of the clock's steps forward.
-  Timestamp stepped_to_{};         ///< The clock's time after its last step forward.
-  std::unordered_map<std::int64_t, Known> known_;
+  Duration time_zone_margin_;                         ///< The margin for times in an unknown zone, or 0.
+  std::optional<Timestamp> clock_at_stopwatch_zero_;  ///< The clock showed this when the stopwatch showed 0.
+  Duration total_clock_jump_{0};                      ///< The sum of the clock's steps forward.
+  Timestamp last_clock_jump_to_{};                    ///< The clock's time after its last step forward.
+  std::unordered_map<std::int64_t, RememberedAgeStart> age_starts_by_id_;
 };
 
 }  // namespace waybill

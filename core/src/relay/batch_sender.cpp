@@ -1,3 +1,6 @@
+// Sends the claimed events of a route in batches, for a transport that only implements ITransport::deliver(). If a
+// batch makes the transport throw, its events are sent one by one to find the event that causes it.
+
 #include "relay/batch_sender.hpp"
 
 #include <algorithm>
@@ -27,33 +30,33 @@ std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
 void BatchSender::advance(IWindow& /*window*/, Duration /*wait*/) {
   const std::vector<BegunEvent*> batch = window_.begin_together();
   if (batch.empty()) return;
-  std::vector<Outcome> outcomes = attempt(batch, batch.front()->budget);
+  std::vector<Outcome> outcomes = send_batch(batch, batch.front()->budget);
   const std::size_t next = size_of_next_round(outcomes);
   window_.end_together(batch, std::move(outcomes), next);
 }
 
 // After a batch has made the transport throw, its events are sent one by one, so that only the event that causes the
 // exception loses an attempt. Later batches are sent the same way, until one of them is finished within its time.
-std::vector<Outcome> BatchSender::attempt(std::span<BegunEvent* const> batch, Duration budget) {
+std::vector<Outcome> BatchSender::send_batch(std::span<BegunEvent* const> batch, Duration budget) {
   std::vector<Event> copies;
   if (static_cast<std::size_t>(batch.back()->event - batch.front()->event) >= batch.size())
     for (const BegunEvent* one : batch) copies.push_back(*one->event);
   const std::span<const Event> events(copies.empty() ? batch.front()->event : copies.data(), batch.size());
   const Duration started = window_.time();
-  if (!one_by_one_)
-    if (std::optional<std::vector<Outcome>> outcomes = offer(events, budget)) return std::move(*outcomes);
+  if (!sends_one_by_one_)
+    if (std::optional<std::vector<Outcome>> outcomes = call_transport(events, budget)) return std::move(*outcomes);
   Duration left = budget;
   std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) -> Outcome {
-    left = budget - since(started);
+    left = budget - elapsed_since(started);
     if (left <= Duration{0}) return Outcome::not_attempted("the batch's time is up");
-    return offer(std::span(&event, 1), left)->front();
+    return call_transport(std::span(&event, 1), left)->front();
   });
-  one_by_one_ = left <= Duration{0};
+  sends_one_by_one_ = left <= Duration{0};
   return outcomes;
 }
 
 // Returns nullopt if a batch made the transport throw anything but TransportError, since one event may be the cause.
-std::optional<std::vector<Outcome>> BatchSender::offer(std::span<const Event> events, Duration budget) const {
+std::optional<std::vector<Outcome>> BatchSender::call_transport(std::span<const Event> events, Duration budget) const {
   std::vector<Outcome> outcomes;
   try {
     outcomes = route_.transport->deliver(events, budget);

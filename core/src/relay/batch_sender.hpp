@@ -23,14 +23,15 @@ class BatchSender final : public ISender {
 
  private:
   /// The result is never negative, whatever the clock does.
-  [[nodiscard]] Duration since(Duration time) const { return std::max(Duration{0}, window_.time() - time); }
-  [[nodiscard]] std::vector<Outcome> attempt(std::span<BegunEvent* const> batch, Duration budget);
-  [[nodiscard]] std::optional<std::vector<Outcome>> offer(std::span<const Event> events, Duration budget) const;
+  [[nodiscard]] Duration elapsed_since(Duration time) const { return std::max(Duration{0}, window_.time() - time); }
+  [[nodiscard]] std::vector<Outcome> send_batch(std::span<BegunEvent* const> batch, Duration budget);
+  [[nodiscard]] std::optional<std::vector<Outcome>> call_transport(std::span<const Event> events,
+                                                                   Duration budget) const;
 
   Route& route_;
   Window& window_;
   const LogSink& log_;
-  bool one_by_one_{false};  ///< A batch has made the transport throw.
+  bool sends_one_by_one_{false};  ///< A batch has made the transport throw.
 };
 
 }  // namespace waybill

@@ -11,19 +11,20 @@
 namespace waybill {
 namespace {
 
-/// A batch begins no further event after this many ambiguous failures in a row, such as timeouts. The relay's flow
-/// control can't stop it, because it sees the outcomes only when the whole batch has ended.
+/// A batch begins no further event after this many failures such as timeouts in a row (a 429 is not counted). The
+/// relay's flow control can't stop it, because it sees the outcomes only when the whole batch has ended.
 constexpr int kMostAmbiguousFailures = 16;
 
 /// Gives each delivery what is left of the batch's time, and begins none for an endpoint that is unavailable.
-class BatchDeadline final : public ForwardingSender {
+class BatchDeadlineSender final : public ForwardingSender {
  public:
-  BatchDeadline(ISender& inner, Duration end, Duration timeout)
-      : ForwardingSender(inner), end_(end), timeout_(timeout) {}
+  BatchDeadlineSender(ISender& inner, Duration end, Duration timeout)
+      : ForwardingSender(inner), batch_deadline_(end), timeout_(timeout) {}
 
-  /// Turns an ambiguous failure into `retry` if the endpoint has answered for other events of the batch, and so is up.
+  /// Turns a 502 or a timeout into `retry` if the endpoint has answered for other events of the batch, and so is up.
   void resolve_ambiguous_failure(const Event& event, Outcome& outcome) const {
-    if (!is_ambiguous_failure(outcome) || !answered_.contains(Endpoint::of(outcome.endpoint, event))) return;
+    if (!costs_attempt_unless_down(outcome) || !answering_endpoints_.contains(Endpoint::of(outcome.endpoint, event)))
+      return;
     outcome.kind = Outcome::Kind::retry;
     outcome.maybe_all = false;
   }
@@ -31,50 +32,51 @@ class BatchDeadline final : public ForwardingSender {
  private:
   BegunEvent* begin_next() override {
     BegunEvent* next = ForwardingSender::begin_next();
-    for (; next != nullptr && is_closed(*next->event); next = ForwardingSender::begin_next())
+    for (; next != nullptr && is_endpoint_unavailable(*next->event); next = ForwardingSender::begin_next())
       ForwardingSender::end(*next, Outcome::not_attempted("the destination takes nothing now"));
     return limited(next);
   }
-  [[nodiscard]] bool is_closed(const Event& event) const {
+  [[nodiscard]] bool is_endpoint_unavailable(const Event& event) const {
     return is_down_ || ambiguous_failures_ >= kMostAmbiguousFailures ||
-           (!closed_.empty() && closed_.contains(Endpoint::of(fields_, event)));
+           (!unavailable_endpoints_.empty() && unavailable_endpoints_.contains(Endpoint::of(fields_, event)));
   }
-  void note(const Event& event, const Outcome& outcome) {
+  void record_endpoint_outcome(const Event& event, const Outcome& outcome) {
     if (outcome.endpoint.any()) fields_ = outcome.endpoint;
-    if (is_ambiguous_failure(outcome)) {
+    if (costs_attempt_unless_down(outcome)) {
       ++ambiguous_failures_;
     } else if (outcome.kind == Outcome::Kind::unavailable) {
       is_down_ = is_down_ || !outcome.endpoint.any();
-      closed_.insert(Endpoint::of(fields_, event));
+      unavailable_endpoints_.insert(Endpoint::of(fields_, event));
     } else if (outcome.kind != Outcome::Kind::not_attempted) {
       ambiguous_failures_ = 0;
-      answered_.insert(Endpoint::of(fields_, event));
+      answering_endpoints_.insert(Endpoint::of(fields_, event));
     }
   }
   BegunEvent* begin_follower(BegunEvent& last) override { return limited(ForwardingSender::begin_follower(last)); }
   BegunEvent* limited(BegunEvent* delivery) {
     if (delivery == nullptr) return nullptr;
-    delivery->budget = std::max(Duration{0}, end_ - steady_time());
-    if (has_ended_any_ && delivery->budget < timeout_) cut_short_.insert(delivery);
+    delivery->budget = std::max(Duration{0}, batch_deadline_ - steady_time());
+    if (has_ended_any_ && delivery->budget < timeout_) deliveries_with_short_timeout_.insert(delivery);
     return delivery;
   }
   // An event that fails only because earlier ones have used up the time gets another chance as the first of a batch.
   void end(BegunEvent& delivery, Outcome outcome) override {
     has_ended_any_ = true;
-    if (outcome.kind == Outcome::Kind::retry && !outcome.retry_after && cut_short_.contains(&delivery) &&
-        steady_time() >= end_ - delivery.budget / 50)
+    if (outcome.kind == Outcome::Kind::retry && !outcome.retry_after &&
+        deliveries_with_short_timeout_.contains(&delivery) && steady_time() >= batch_deadline_ - delivery.budget / 50)
       outcome = Outcome::not_attempted("the batch's time was up");
-    note(*delivery.event, outcome);
+    record_endpoint_outcome(*delivery.event, outcome);
     ForwardingSender::end(delivery, std::move(outcome));
   }
 
-  Duration end_;
+  Duration batch_deadline_;
   Duration timeout_;
   bool has_ended_any_{false};
-  std::set<const BegunEvent*> cut_short_;  ///< The deliveries that got less time than the transport's timeout.
+  std::set<const BegunEvent*>
+      deliveries_with_short_timeout_;  ///< The deliveries that got less time than the transport's timeout.
   EndpointFields fields_{shared_by()};
-  std::set<Endpoint> closed_;  ///< The endpoints that were found unavailable.
-  std::set<Endpoint> answered_;
+  std::set<Endpoint> unavailable_endpoints_;  ///< The endpoints that were found unavailable.
+  std::set<Endpoint> answering_endpoints_;
   bool is_down_{false};
   int ambiguous_failures_{0};
 };
@@ -87,7 +89,7 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
   Window window(steady_time, nullptr);
   window.set_slots(sender.slots());
   window.lend(events, {.begin_until = end - shortest_try(timeout, budget) + Duration{1}});
-  BatchDeadline limited(sender, end, timeout);
+  BatchDeadlineSender limited(sender, end, timeout);
   try {
     do {
       limited.advance(window, kInterruptLook);

@@ -1,3 +1,7 @@
+// Applies flow control to a destination with several endpoints, such as one URL for each topic. It keeps one
+// FlowControl for the whole destination and one for each endpoint, passes outcomes to them, and combines their limits
+// for the next claim.
+
 #include "relay/destination_flow.hpp"
 
 #include <algorithm>
@@ -14,10 +18,10 @@ constexpr std::size_t kMostEndpoints = 10'000;
 constexpr std::size_t kEndpointsShown = 20;
 /// When this many different endpoints fail with no delivery in between, the destination as a whole is in trouble.
 constexpr std::size_t kFailingEndpointsOfOutage = 16;
-constexpr Duration kSlow = 1s;
+constexpr Duration kSlowEndpointThreshold = 1s;
 constexpr Duration kSlowEndpointLasts = 30s;
 /// The state of an endpoint that has had no event for this long is reset, unless other relays may be probing it.
-constexpr Duration kForgetAfter = 10min;
+constexpr Duration kForgetIdleEndpointAfter = 10min;
 
 }  // namespace
 
@@ -28,37 +32,37 @@ FailureUnit FailureUnit::of(const Event& event, const Outcome& outcome) {
 }
 
 void DestinationFlow::set_fields(EndpointFields fields) {
-  if (!fields.any() || std::exchange(fields_, fields) == fields) return;
-  troubled_.clear();
-  entries_.clear();
+  if (!fields.any() || std::exchange(endpoint_fields_, fields) == fields) return;
+  troubled_endpoints_.clear();
+  endpoints_.clear();
 }
 
 FlowControl* DestinationFlow::find(const Event& event) {
-  const auto found = entries_.empty() ? entries_.end() : entries_.find(Endpoint::of(fields_, event));
-  return found == entries_.end() ? nullptr : &found->second.flow;
+  const auto found = endpoints_.empty() ? endpoints_.end() : endpoints_.find(Endpoint::of(endpoint_fields_, event));
+  return found == endpoints_.end() ? nullptr : &found->second.flow;
 }
 
-FlowControl& DestinationFlow::judge_of(const Event& event, const Outcome& outcome) {
+FlowControl& DestinationFlow::flow_control_for(const Event& event, const Outcome& outcome) {
   FlowControl* const own = outcome.endpoint.any() || outcome.of_handler ? find(event) : nullptr;
-  return own != nullptr ? *own : whole_;
+  return own != nullptr ? *own : whole_destination_;
 }
 
 DestinationFlow::Entries::value_type* DestinationFlow::entry_of(const Endpoint& endpoint) {
-  if (const auto found = entries_.find(endpoint); found != entries_.end()) return &*found;
-  if (troubled_.size() == kMostEndpoints) return nullptr;
-  if (entries_.size() - troubled_.size() == kMostEndpoints)
-    std::erase_if(entries_, [](const auto& one) { return !one.second.is_listed; });
-  return &*entries_.try_emplace(endpoint).first;
+  if (const auto found = endpoints_.find(endpoint); found != endpoints_.end()) return &*found;
+  if (troubled_endpoints_.size() == kMostEndpoints) return nullptr;
+  if (endpoints_.size() - troubled_endpoints_.size() == kMostEndpoints)
+    std::erase_if(endpoints_, [](const auto& one) { return !one.second.is_listed; });
+  return &*endpoints_.try_emplace(endpoint).first;
 }
 
 void DestinationFlow::mark_troubled(Entries::value_type& one) {
-  if (!std::exchange(one.second.is_listed, true)) troubled_.push_back(&one);
+  if (!std::exchange(one.second.is_listed, true)) troubled_endpoints_.push_back(&one);
 }
 
 FlowControl* DestinationFlow::open(const FailureUnit& unit) {
-  if (!unit.fields.any()) return &whole_;
-  if (!fields_.any()) set_fields(unit.fields);
-  Entries::value_type* const one = unit.fields == fields_ ? entry_of(unit.endpoint) : nullptr;
+  if (!unit.fields.any()) return &whole_destination_;
+  if (!endpoint_fields_.any()) set_fields(unit.fields);
+  Entries::value_type* const one = unit.fields == endpoint_fields_ ? entry_of(unit.endpoint) : nullptr;
   if (one == nullptr) return nullptr;
   mark_troubled(*one);
   return &one->second.flow;
@@ -72,12 +76,13 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const T
       outcome.endpoint.any() ? outcome.endpoint : EndpointFields{.event_type = outcome.of_handler};
   if (outcome.kind == Outcome::Kind::not_attempted) {
     if (FlowControl* const own = find(event)) own->cancel(tried);
-    return whole_.cancel(tried);
+    return whole_destination_.cancel(tried);
   }
   set_fields(named);
   bool is_new_trouble = !is_delivered;
-  if (auto* const one =
-          fields_.any() && (is_delivered || named.any()) ? entry_of(Endpoint::of(fields_, event)) : nullptr) {
+  if (auto* const one = endpoint_fields_.any() && (is_delivered || named.any())
+                            ? entry_of(Endpoint::of(endpoint_fields_, event))
+                            : nullptr) {
     Entry& entry = one->second;
     const bool was_down = entry.flow.down_since().has_value();
     is_new_trouble = !entry.flow.has_failed_last();
@@ -85,9 +90,9 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const T
     is_new_trouble = is_new_trouble && entry.flow.has_failed_last();
     entry.last_outcome_at = now.time;
     if (!is_delivered) entry.error = outcome.reason;
-    if (now.time - tried.begun.time >= kSlow) entry.slow_until = now.time + kSlowEndpointLasts;
+    if (now.time - tried.begun.time >= kSlowEndpointThreshold) entry.slow_until = now.time + kSlowEndpointLasts;
     if (!was_down && entry.flow.down_since() && !unavailable_since_) unavailable_since_ = now.time;
-    if (!entry.flow.is_calm() || now.time < entry.slow_until) mark_troubled(*one);
+    if (!entry.flow.is_healthy_and_unlimited() || now.time < entry.slow_until) mark_troubled(*one);
   } else if (FlowControl* const own = find(event)) {
     own->cancel(tried);
   }
@@ -95,75 +100,80 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const T
   has_failed_ = has_failed_ || !is_delivered;
   if (!is_unavailable) unavailable_since_.reset();
 
-  if (!is_unavailable || !named.any()) return whole_.record(event, outcome, tried, now, of_whole(settings), weight);
-  whole_.cancel(tried);
-  if (!outcome.maybe_all) return whole_.note_answer(tried, now);
+  if (!is_unavailable || !named.any())
+    return whole_destination_.record(event, outcome, tried, now, settings_for_whole_destination(settings), weight);
+  whole_destination_.cancel(tried);
+  if (!outcome.maybe_all) return whole_destination_.note_answer(tried, now);
   // An endpoint that is known to be unreachable is not held against the whole destination again. Its event keeps its
   // place in the queue, and so would be every probe of the destination.
   if (newly_failing_endpoints_ < kFailingEndpointsOfOutage || !(is_new_trouble || outcome.in_doubt)) return;
   Outcome silence = Outcome::unavailable({});
   silence.in_doubt = true;
-  whole_.record(event, silence, tried, now, settings, weight);
+  whole_destination_.record(event, silence, tried, now, settings, weight);
 }
 
-FlowSettings DestinationFlow::of_whole(FlowSettings settings) const noexcept {
-  if (fields_.any() && newly_failing_endpoints_ < kFailingEndpointsOfOutage) settings.probing.while_failing = false;
+FlowSettings DestinationFlow::settings_for_whole_destination(FlowSettings settings) const noexcept {
+  if (endpoint_fields_.any() && newly_failing_endpoints_ < kFailingEndpointsOfOutage)
+    settings.probing.while_failing = false;
   return settings;
 }
 
 bool DestinationFlow::gives_way(Timestamp now, const FlowSettings& settings) const {
   const auto gives_way = [&](const auto* one) { return one->second.flow.gives_way(now, settings); };
-  return whole_.gives_way(now, of_whole(settings)) ||
-         (newly_failing_endpoints_ > 0 && std::any_of(troubled_.begin(), troubled_.end(), gives_way));
+  return whole_destination_.gives_way(now, settings_for_whole_destination(settings)) ||
+         (newly_failing_endpoints_ > 0 &&
+          std::any_of(troubled_endpoints_.begin(), troubled_endpoints_.end(), gives_way));
 }
 
 void DestinationFlow::note_claim(Timestamp now, const FlowSettings& settings) {
-  whole_.note_claim(now, of_whole(settings));
-  for (auto* const one : troubled_) one->second.flow.note_claim(now, settings);
+  whole_destination_.note_claim(now, settings_for_whole_destination(settings));
+  for (auto* const one : troubled_endpoints_) one->second.flow.note_claim(now, settings);
 }
 
 void DestinationFlow::try_now(Timestamp now) {
-  whole_.try_now(now);
-  for (auto* const one : troubled_) one->second.flow.try_now(now);
-  ++recoveries_;
+  whole_destination_.try_now(now);
+  for (auto* const one : troubled_endpoints_) one->second.flow.try_now(now);
+  ++eased_limit_count_;
 }
 
 std::shared_ptr<const EndpointLimits> DestinationFlow::limit_endpoints(std::size_t batch, const WindowUse& use,
                                                                        Timestamp now) {
   for (const auto& [endpoint, held] : use.endpoints)
-    if (auto* const one = use.share != 0 && held.longest >= kSlow ? entry_of(endpoint) : nullptr) {
+    if (auto* const one = use.share != 0 && held.longest >= kSlowEndpointThreshold ? entry_of(endpoint) : nullptr) {
       one->second.slow_until = now + kSlowEndpointLasts;
       mark_troubled(*one);
     }
-  EndpointLimits limits{fields_, {}, std::max<std::size_t>(1, batch / 4)};
-  std::erase_if(troubled_, [&](Entries::value_type* one) {
+  EndpointLimits limits{endpoint_fields_, {}, std::max<std::size_t>(1, batch / 4)};
+  std::erase_if(troubled_endpoints_, [&](Entries::value_type* one) {
     Entry& entry = one->second;
     const FlowControl& flow = entry.flow;
-    if (!flow.is_calm() && !flow.run() && now - std::max(entry.last_outcome_at, flow.next_try({})) > kForgetAfter)
+    if (!flow.is_healthy_and_unlimited() && !flow.run() &&
+        now - std::max(entry.last_outcome_at, flow.next_try({})) > kForgetIdleEndpointAfter)
       entry.flow = {};
     // At its concurrency, as many again may wait for a slot.
-    std::size_t most = std::min({flow.most_events(now), flow.begins_within(use.ahead),
+    std::size_t most = std::min({flow.most_events(now), flow.starts_allowed_within(use.ahead),
                                  flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),
                                  use.share != 0 && now < entry.slow_until ? use.share : kUnlimited});
     const auto held = use.endpoints.find(one->first);
     if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.events);
     if (most != kUnlimited) limits.most.emplace(one->first, most);
     // A probe is no recovery: a store that searched its backlog anew for each probe would never get to the end of it.
-    if (std::exchange(entry.last_limit, most) < most && !flow.is_probed()) ++recoveries_;
-    entry.is_listed = !flow.is_calm() || now < entry.slow_until || entry.is_reported_down || entry.is_reported_failing;
+    if (std::exchange(entry.last_limit, most) < most && !flow.is_probed()) ++eased_limit_count_;
+    entry.is_listed = !flow.is_healthy_and_unlimited() || now < entry.slow_until || entry.is_reported_down ||
+                      entry.is_reported_failing;
     return !entry.is_listed;
   });
-  limits.recoveries = recoveries_;
+  limits.recoveries = eased_limit_count_;
   return limits.most.empty() ? nullptr : std::make_shared<const EndpointLimits>(std::move(limits));
 }
 
 // Limits make a claim more costly for the store, so retries get no fixed share until something has failed.
 std::shared_ptr<const RetryLimits> DestinationFlow::limit_retries(const WindowUse& use, Timestamp now,
                                                                   const FlowSettings& settings) {
-  RetryLimits limits{whole_.most_retries(now, of_whole(settings)), fields_};
+  RetryLimits limits{whole_destination_.most_retries(now, settings_for_whole_destination(settings)), endpoint_fields_};
   if (has_failed_ && use.slots != kUnlimited)
-    limits.all = std::min(limits.all, whole_.take_share_of_retries(use.slots, use.retries));
-  for (const auto* const one : troubled_)
+    limits.all = std::min(limits.all, whole_destination_.take_retry_allowance(use.slots, use.retries));
+  for (const auto* const one : troubled_endpoints_)
     if (const std::size_t most = one->second.flow.most_retries(now, settings); most != kUnlimited)
       limits.most.emplace(one->first, most);
   if (limits.all == kUnlimited && limits.most.empty()) return nullptr;
@@ -177,64 +187,67 @@ std::optional<Timestamp> DestinationFlow::next_probe(Timestamp now, const FlowSe
          {std::optional(flow.pause_end()), flow.next_round(now, own), flow.down_expires_at()})
       if (time > now) next = std::min(next.value_or(*time), *time);
   };
-  consider(whole_, of_whole(settings));
-  for (const auto* const one : troubled_) consider(one->second.flow, settings);
+  consider(whole_destination_, settings_for_whole_destination(settings));
+  for (const auto* const one : troubled_endpoints_) consider(one->second.flow, settings);
   return next;
 }
 
 PausedEndpoint DestinationFlow::as_paused_endpoint(const Entries::value_type& one, const FlowSettings& settings) const {
   const Entry& entry = one.second;
-  return {one.first.name(fields_), entry.flow.down_since().value_or(entry.last_outcome_at) - settings.clock_offset,
+  return {one.first.name(endpoint_fields_),
+          entry.flow.down_since().value_or(entry.last_outcome_at) - settings.clock_offset,
           entry.flow.next_try(settings) - settings.clock_offset, entry.error};
 }
 
 // Without a preset, only the whole is called failing.
 void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSettings& settings) {
-  for (auto* const one : troubled_) {
+  for (auto* const one : troubled_endpoints_) {
     Entry& entry = one->second;
     const bool is_down = entry.flow.down_since().has_value();
     if (std::exchange(entry.is_reported_down, is_down) != is_down) {
       if (is_down) news.paused.push_back(as_paused_endpoint(*one, settings));
-      if (!is_down) news.back.push_back(one->first.name(fields_));
+      if (!is_down) news.back.push_back(one->first.name(endpoint_fields_));
     }
     const bool is_failing =
         entry.flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion);
     if (std::exchange(entry.is_reported_failing, is_failing) != is_failing) {
       if (is_failing) news.failing.push_back(as_paused_endpoint(*one, settings));
-      if (!is_failing) news.recovered.push_back(one->first.name(fields_));
+      if (!is_failing) news.recovered.push_back(one->first.name(endpoint_fields_));
     }
   }
 }
 
 void DestinationFlow::describe(DestinationState& state, const FlowSettings& settings) const {
   const Duration offset = settings.clock_offset;
-  whole_.add_limits({}, state.limits);
-  std::vector<const Entries::value_type*> sorted(troubled_.begin(), troubled_.end());
+  whole_destination_.add_limits({}, state.limits);
+  std::vector<const Entries::value_type*> sorted(troubled_endpoints_.begin(), troubled_endpoints_.end());
   std::sort(sorted.begin(), sorted.end(), [](const auto* a, const auto* b) { return a->first < b->first; });
   Timestamp next = Timestamp::max();
   for (const auto* const one : sorted) {
     const FlowControl& flow = one->second.flow;
-    if (state.limits.size() < kEndpointsShown) flow.add_limits(one->first.name(fields_), state.limits);
+    if (state.limits.size() < kEndpointsShown) flow.add_limits(one->first.name(endpoint_fields_), state.limits);
     if (flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion) &&
-        !whole_.is_failing() && flow.run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
+        !whole_destination_.is_failing() &&
+        flow.run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
       state.failing_since = flow.run()->since - offset;
-      state.failing_endpoint = one->first.name(fields_);
+      state.failing_endpoint = one->first.name(endpoint_fields_);
     }
     if (!flow.down_since()) continue;
     if (++state.endpoints_paused <= kEndpointsShown) state.endpoints.push_back(as_paused_endpoint(*one, settings));
     next = std::min(next, flow.next_try(settings));
   }
-  if (whole_.is_failing()) state.failing_since = whole_.run()->since - offset;
-  if (whole_.down_since()) next = whole_.next_try(of_whole(settings));
-  const std::optional<Timestamp> since = whole_.down_since() ? whole_.down_since() : unavailable_since_;
+  if (whole_destination_.is_failing()) state.failing_since = whole_destination_.run()->since - offset;
+  if (whole_destination_.down_since()) next = whole_destination_.next_try(settings_for_whole_destination(settings));
+  const std::optional<Timestamp> since =
+      whole_destination_.down_since() ? whole_destination_.down_since() : unavailable_since_;
   if (!since || next == Timestamp::max()) return;
   state.down_since = *since - offset;
   state.next_try = next - offset;
 }
 
 void DestinationFlow::for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const {
-  visit({}, whole_);
-  for (const auto* const one : troubled_) visit({fields_, one->first}, one->second.flow);
+  visit({}, whole_destination_);
+  for (const auto* const one : troubled_endpoints_) visit({endpoint_fields_, one->first}, one->second.flow);
 }
 
 }  // namespace waybill

@@ -29,14 +29,14 @@ struct WindowUse {
 /// only once 16 different endpoints have begun to fail with no delivery in between.
 class DestinationFlow {
  public:
-  [[nodiscard]] FlowControl& whole() noexcept { return whole_; }
+  [[nodiscard]] FlowControl& whole() noexcept { return whole_destination_; }
   /// Returns the fields of an event that select its endpoint. None is set if the destination has only one endpoint.
-  [[nodiscard]] EndpointFields fields() const noexcept { return fields_; }
+  [[nodiscard]] EndpointFields fields() const noexcept { return endpoint_fields_; }
   /// Returns nullptr if the destination has one endpoint, or the event's is not remembered.
   [[nodiscard]] FlowControl* find(const Event& event);
   /// Returns the FlowControl that decides what this outcome costs: that of the event's endpoint if the outcome names
   /// one that is remembered, and otherwise that of the whole destination.
-  [[nodiscard]] FlowControl& judge_of(const Event& event, const Outcome& outcome);
+  [[nodiscard]] FlowControl& flow_control_for(const Event& event, const Outcome& outcome);
   /// Returns the unit's FlowControl, and creates it if needed. Returns nullptr if too many endpoints are in trouble, or
   /// if the unit was recorded for an earlier URL of the route.
   [[nodiscard]] FlowControl* open(const FailureUnit& unit);
@@ -54,7 +54,7 @@ class DestinationFlow {
   [[nodiscard]] std::shared_ptr<const RetryLimits> limit_retries(const WindowUse& use, Timestamp now,
                                                                  const FlowSettings& settings);
   /// Returns the settings as they hold for the whole.
-  [[nodiscard]] FlowSettings of_whole(FlowSettings settings) const noexcept;
+  [[nodiscard]] FlowSettings settings_for_whole_destination(FlowSettings settings) const noexcept;
   /// As in FlowControl. An endpoint's trouble counts only while no other has delivered since it began.
   [[nodiscard]] bool gives_way(Timestamp now, const FlowSettings& settings) const;
   /// Returns the next time at which a claim may take more, or has a condition to end.
@@ -63,9 +63,9 @@ class DestinationFlow {
   /// Adds to `news` the endpoints that have gone down, begun to fail or recovered since the last call.
   void report_changes(EndpointBreakers::News& news, const FlowSettings& settings);
   void describe(DestinationState& state, const FlowSettings& settings) const;
-  /// Calls `visit` for the whole destination, and for each endpoint in `troubled_`.
+  /// Calls `visit` for the whole destination, and for each endpoint in `troubled_endpoints_`.
   void for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const;
-  [[nodiscard]] bool has_trouble_at_endpoints() const noexcept { return !troubled_.empty(); }
+  [[nodiscard]] bool has_trouble_at_endpoints() const noexcept { return !troubled_endpoints_.empty(); }
 
  private:
   struct Entry {
@@ -74,7 +74,7 @@ class DestinationFlow {
     Timestamp last_outcome_at{};  ///< The time of its last outcome.
     Timestamp slow_until{};
     std::size_t last_limit{kUnlimited};  ///< Its limit in the last claim.
-    bool is_listed{false};               ///< It is in `troubled_`.
+    bool is_listed{false};               ///< It is in `troubled_endpoints_`.
     bool is_reported_down{false};
     bool is_reported_failing{false};
   };
@@ -84,15 +84,16 @@ class DestinationFlow {
   void mark_troubled(Entries::value_type& one);
   [[nodiscard]] PausedEndpoint as_paused_endpoint(const Entries::value_type& one, const FlowSettings& settings) const;
 
-  FlowControl whole_;
-  EndpointFields fields_;
-  Entries entries_;
+  FlowControl whole_destination_;
+  EndpointFields endpoint_fields_;
+  Entries endpoints_;
   /// The endpoints that fail, are limited or are slow. Claims and views visit only these.
-  std::vector<Entries::value_type*> troubled_;
+  std::vector<Entries::value_type*> troubled_endpoints_;
   std::size_t newly_failing_endpoints_{
       0};  ///< The number of endpoints that have begun to fail since the last delivery to any.
   bool has_failed_{false};
-  std::uint64_t recoveries_{0};  ///< Rises when a limit is eased, so that the store reconsiders events that it skipped.
+  std::uint64_t eased_limit_count_{
+      0};  ///< Rises when a limit is eased, so that the store reconsiders events that it skipped.
   /// When an endpoint went down, if all outcomes since then were `unavailable`.
   std::optional<Timestamp> unavailable_since_;
 };

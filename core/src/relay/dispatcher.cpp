@@ -1,3 +1,7 @@
+// The part of a relay between the store and the routes. It sizes each claim by what the routes can take, puts the
+// claimed events into each route's window (its buffer of events being delivered), and collects their outcomes as
+// settlements (the changes to record in the store).
+
 #include "relay/dispatcher.hpp"
 
 #include <algorithm>
@@ -11,7 +15,7 @@ namespace waybill {
 namespace {
 
 // A transport holds a batch once or twice more, encoded; beyond this size batches get no quicker.
-constexpr std::size_t kRelayClaimBytes = 4U << 20;
+constexpr std::size_t kMaxRelayClaimBytes = 4U << 20;
 
 void require(bool condition, const char* message) {
   if (!condition) throw ConfigError(message);
@@ -43,9 +47,9 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
     require(!route.budget || (*route.budget > Duration{0} && *route.budget <= options_.delivery_budget),
             "a route's deadline may not be longer than two thirds of the lease");
     require(!route.max_age || *route.max_age > Duration{0}, "a route's max_age must be longer than 0");
-    if (route.max_age) ages_.emplace(store);
+    if (route.max_age) age_limit_.emplace(store);
   }
-  if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kRelayClaimBytes;
+  if (options_.claim.max_bytes == 0) options_.claim.max_bytes = kMaxRelayClaimBytes;
   require(!options_.on_work || (options_.stopwatch && options_.on_outcomes),
           "a relay that delivers beside its steps needs a stopwatch and on_outcomes");
   stop_.may_deliver = options_.may_deliver;
@@ -61,7 +65,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       async_route_ && options_.on_outcomes};
   for (Route& route : routes_) {
     // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
-    if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kRetryOfFiveAttempts);
+    if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kFiveAttemptRetryPolicy);
     judges_.emplace_back(route, judges_.size(),
                          Judge::Setting{options_, random_, telemetry, log_, store.holds_retries});
     windows_.emplace_back(route, setting);
@@ -70,7 +74,7 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
 }
 
 void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
-  if (was_held_) result.next_due = earlier(result.next_due, now + kAskToDeliverEvery);
+  if (was_delivery_forbidden_) result.next_due = earlier(result.next_due, now + kMayDeliverPollInterval);
   for (const Route& route : routes_) {
     if (!route.transport) continue;
     if (result.finished.empty() && !is_delivering()) result.finished = route.transport->finished();
@@ -90,12 +94,12 @@ Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
     request.limit = static_cast<std::size_t>(claim_size_bound_);
   request.routes.clear();
   request.probe = true;
-  was_held_ = stop_.is_held();
-  watch_clock(now);
+  was_delivery_forbidden_ = stop_.is_held();
+  observe_store_clock(now);
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
     const RouteWindow::Room room =
-        route.transport && !is_stopping() && !was_held_ ? windows_[at].room() : RouteWindow::Room{};
+        route.transport && !is_stopping() && !was_delivery_forbidden_ ? windows_[at].room() : RouteWindow::Room{};
     if (route.transport) passes[at] = windows_[at].admit(std::min(request.limit, room.events), now);
     if (passes[at].is_single()) request.limit = 1;
     const bool takes = passes[at].events() > 0;
@@ -114,7 +118,7 @@ std::string_view Dispatcher::name_of(std::size_t route) const {
 
 // With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
 // of its aggregate is released for a later claim.
-std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Outcomes& done) {
+std::vector<std::vector<Event>> Dispatcher::split_by_route(std::vector<Event> claimed, Outcomes& done) {
   const std::size_t nowhere = routes_.size();
   std::vector<std::vector<Event>> by_route(routes_.size());
   if (routes_.size() == 1 && routes_.front().pattern == RoutePattern{}) {
@@ -139,7 +143,7 @@ std::vector<std::vector<Event>> Dispatcher::split(std::vector<Event> claimed, Ou
 bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, Outcomes& done) {
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::size_t count = claimed.size();
-  std::vector<std::vector<Event>> by_route = split(std::move(claimed), done);
+  std::vector<std::vector<Event>> by_route = split_by_route(std::move(claimed), done);
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     cancel_too_old(at, by_route[at], now, done);
     passes[at].reduce(by_route[at].size());
@@ -150,7 +154,7 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     return false;
   }
   bool needs_delivery = false;
-  const std::size_t first = turn_++;  // a slow route must not always be the first
+  const std::size_t first = first_route_rotation_++;  // a slow route must not always be the first
   for (std::size_t place = 0; place < routes_.size(); ++place) {
     const std::size_t at = (first + place) % routes_.size();
     std::vector<Event>& events = by_route[at];
@@ -158,7 +162,7 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     for (std::size_t extra = passes[at].events(); extra < events.size(); ++extra) release(events[extra], done);
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
-    set_attempts(routes_[at], events);
+    raise_attempt_limits(routes_[at], events);
     if (!async_route_) now = store_clock_();
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
@@ -169,17 +173,17 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
   return async_route_ && needs_delivery;
 }
 
-void Dispatcher::watch_clock(Timestamp now) {
-  if (ages_ && options_.stopwatch) ages_->observe_clock(now, options_.stopwatch());
+void Dispatcher::observe_store_clock(Timestamp now) {
+  if (age_limit_ && options_.stopwatch) age_limit_->observe_clock(now, options_.stopwatch());
 }
 
 // The event is rejected and cancelled in one step, as with `cancel_dead`. That counts an attempt, which is how
 // subscriptions tell that only the route has given up.
 void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done) {
   const std::optional<Duration> max_age = routes_[route].max_age;
-  if (!max_age || !ages_) return;
-  watch_clock(now);
-  std::erase_if(events, [&, &ages = *ages_, most = *max_age](const Event& event) {
+  if (!max_age || !age_limit_) return;
+  observe_store_clock(now);
+  std::erase_if(events, [&, &ages = *age_limit_, most = *max_age](const Event& event) {
     if (ages.age_of(event, now) <= most || is_critical(options_, event.event_type)) return false;
     done.add({token_of(event), Command::reject, {}, std::string(kOlderThanMaxAge), true, routes_[route].name}, route,
              event.event_type);
@@ -190,7 +194,7 @@ void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, T
 }
 
 // The row gets the new limit with its first failure, so an event that arrives at once costs no write for it.
-void Dispatcher::set_attempts(const Route& route, std::vector<Event>& events) const {
+void Dispatcher::raise_attempt_limits(const Route& route, std::vector<Event>& events) const {
   const std::int32_t attempts = route.retry.attempts();
   for (Event& event : events)
     if (event.max_retry_count < attempts &&
@@ -205,7 +209,7 @@ bool Dispatcher::must_release_to_isolate_suspect(const std::vector<std::vector<E
   for (std::size_t at = 0; at < routes_.size(); ++at)
     if (std::any_of(by_route[at].begin(), by_route[at].end(), is_suspect)) {
       const bool has_gate = routes_[at].gate->isolate(passes[at], now);
-      return !windows_[at].clear_for_suspect() || !has_gate || claimed > 1;
+      return !windows_[at].make_room_for_crash_suspect() || !has_gate || claimed > 1;
     }
   return false;
 }
@@ -227,9 +231,9 @@ void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done)
     for (const Outcome& outcome : ended.outcomes) claim_size_bound_ += is_untried(outcome) ? -1 : 0.5;
     const std::size_t first = done.settlements.size();
     judges_[route].judge(ended, zero, done);
-    if (!ages_ || !routes_[route].max_age) continue;
+    if (!age_limit_ || !routes_[route].max_age) continue;
     for (std::size_t at = 0; at < ended.events.size(); ++at)
-      ages_->note(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended);
+      age_limit_->note(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended);
   }
 }
 

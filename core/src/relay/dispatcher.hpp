@@ -55,10 +55,10 @@ class Dispatcher {
   /// Notes in `result` whether a destination is gone for good, and when a blocked one may be tried again.
   void set_next_due(StepResult& result, Timestamp now);
   /// No further event is begun.
-  void request_stop() noexcept { stop_.begins_nothing = true; }
+  void request_stop() noexcept { stop_.forbids_new_deliveries = true; }
   /// Transports are also asked to end what they have begun.
-  void interrupt() noexcept { stop_.interrupts = stop_.begins_nothing = true; }
-  [[nodiscard]] bool is_stopping() const noexcept { return stop_.begins_nothing; }
+  void interrupt() noexcept { stop_.interrupts = stop_.forbids_new_deliveries = true; }
+  [[nodiscard]] bool is_stopping() const noexcept { return stop_.forbids_new_deliveries; }
 
   [[nodiscard]] const std::vector<Route>& routes() const noexcept { return routes_; }
   [[nodiscard]] const RelayOptions& options() const noexcept { return options_; }
@@ -66,9 +66,9 @@ class Dispatcher {
 
  private:
   [[nodiscard]] bool is_delivering() { return async_route_ && beside()->window().is_delivering(); }
-  [[nodiscard]] std::vector<std::vector<Event>> split(std::vector<Event> claimed, Outcomes& done);
+  [[nodiscard]] std::vector<std::vector<Event>> split_by_route(std::vector<Event> claimed, Outcomes& done);
   void release(const Event& event, Outcomes& done);
-  void watch_clock(Timestamp now);
+  void observe_store_clock(Timestamp now);
   /// Takes out the events that are older than the route's max_age, and cancels them.
   void cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done);
   /// Returns whether the whole claim must be released unsent, because one of its events may crash the relay (see
@@ -76,7 +76,7 @@ class Dispatcher {
   [[nodiscard]] bool must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route,
                                                      std::size_t claimed, Passes& passes, Timestamp now);
   /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.
-  void set_attempts(const Route& route, std::vector<Event>& events) const;
+  void raise_attempt_limits(const Route& route, std::vector<Event>& events) const;
   void collect_from(std::size_t route, Timestamp zero, Outcomes& done);
 
   std::vector<Route> routes_;
@@ -89,13 +89,13 @@ class Dispatcher {
   LogSink log_;
   Clock store_clock_;
   std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
-  std::optional<AgeLimit> ages_;                ///< It is set if a route has a max_age.
+  std::optional<AgeLimit> age_limit_;           ///< It is set if a route has a max_age.
   StopRequest stop_;
-  bool was_held_{false};                    ///< RelayOptions::may_deliver has forbidden the last claim.
+  bool was_delivery_forbidden_{false};      ///< RelayOptions::may_deliver has forbidden the last claim.
   std::deque<Judge> judges_;                ///< There is one for each route.
   std::deque<RouteWindow> windows_;         ///< There is one for each route.
   std::optional<std::size_t> async_route_;  ///< The index of the route that is delivered asynchronously.
-  std::size_t turn_{0};                     ///< The turn decides which route's batch goes first.
+  std::size_t first_route_rotation_{0};     ///< The turn decides which route's batch goes first.
 };
 
 }  // namespace waybill

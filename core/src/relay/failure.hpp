@@ -8,7 +8,7 @@ namespace waybill {
 /// This reason is recorded for the attempt that a lease costs when it runs out.
 inline constexpr std::string_view kLeaseExpired = "lease expired";
 /// The retry policy for a store that can't raise an event's limit of five attempts. Its four delays span three days.
-inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
+inline constexpr std::string_view kFiveAttemptRetryPolicy = "10s,10m,6h,3d";
 
 /// Returns whether a claimed event has failed before.
 [[nodiscard]] inline bool is_retry(const Event& event) noexcept { return event.fail_reason && event.next_retry_time; }
@@ -25,14 +25,14 @@ inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
 }
 
 /// Returns whether the endpoint was unavailable, but perhaps only for this event, as with HTTP 429, 502 or a timeout.
-[[nodiscard]] inline bool may_concern_event(const Outcome& outcome) noexcept {
+[[nodiscard]] inline bool is_ambiguous_failure(const Outcome& outcome) noexcept {
   return outcome.kind == Outcome::Kind::unavailable && (outcome.in_doubt || outcome.never_counts);
 }
 
 /// Returns whether the outcome, such as a 502 or a timeout, costs an attempt unless the endpoint turns out to be down.
 /// A 429 is not among these, because it never costs one.
-[[nodiscard]] inline bool is_ambiguous_failure(const Outcome& outcome) noexcept {
-  return may_concern_event(outcome) && !outcome.never_counts;
+[[nodiscard]] inline bool costs_attempt_unless_down(const Outcome& outcome) noexcept {
+  return is_ambiguous_failure(outcome) && !outcome.never_counts;
 }
 
 /// Returns whether the destination has had the event, and wants it again later.
@@ -46,7 +46,7 @@ inline constexpr std::string_view kRetryOfFiveAttempts = "10s,10m,6h,3d";
 }
 
 /// Returns whether a gate has kept the event from its endpoint after the claim.
-[[nodiscard]] inline bool is_screened_out(const Outcome& outcome) noexcept {
+[[nodiscard]] inline bool is_withheld_by_gate(const Outcome& outcome) noexcept {
   return is_untried(outcome) && outcome.claim_again;
 }
 

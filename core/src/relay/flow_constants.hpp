@@ -23,16 +23,16 @@ inline constexpr int kOutageToPauseRatio = 5;
 inline constexpr Duration kLongestRetryAfter = 24h;  ///< A daily quota asks for no more, and a wrong date does.
 /// The number of retries that are sent after each pause. It is above 1, so that a few bad events can't keep the good
 /// ones waiting.
-inline constexpr std::size_t kRetriesOfRound = 5;
+inline constexpr std::size_t kRetriesPerRound = 5;
 /// One customer's refused events may stand in front of all others. Rounds that grow so fast pass 300 of them in three
 /// pauses, while a receiver that refuses everything gets no more than the largest round after each.
 inline constexpr std::size_t kRoundGrowth = 4;
 inline constexpr std::size_t kLargestRound = 1000;
 /// Without a preset, an event that may be refused through its own fault is deferred after its third probe, its ninth,
 /// and so on, so that another event gets to be the probe.
-inline constexpr unsigned kProbesOfEvent = 3;
+inline constexpr unsigned kProbesBeforeDeferral = 3;
 /// When claims have doubled to this size after a pause, they are no longer limited. No usual batch is larger.
-inline constexpr std::size_t kRampEnd = 1024;
+inline constexpr std::size_t kRampEndClaimSize = 1024;
 /// If a probe has been due for this long, there is probably no event to send as one. The time allows for relays that
 /// share a store and take turns.
 inline constexpr Duration kProbeIsOverdue = 2s;
@@ -48,10 +48,10 @@ inline constexpr Duration kLongestProbe = std::chrono::minutes{1};
 /// one good event in 3,000 fails so often.
 inline constexpr std::int32_t kAttemptsThatProveBad = 5;
 /// An event that is refused while others arrive waits longer each time, as under the presets' retry policy.
-inline constexpr double kRefusedGrowth = 1.5;
+inline constexpr double kRefusedWaitGrowthFactor = 1.5;
 inline constexpr Duration kLongestRefusedWait = 5min;
 /// The most refused events that are remembered for one endpoint. They take about 6 MB.
-inline constexpr std::size_t kMostRefused = 100'000;
+inline constexpr std::size_t kMaxRememberedRefusals = 100'000;
 /// The longest retry delay after a failure that cost no attempt, under a policy without `attempts`. The first delay of
 /// such a policy may be minutes, and an event must be available as a probe sooner.
 inline constexpr Duration kLongestFreeDelay = 5s;
@@ -63,7 +63,7 @@ inline constexpr double kDecreaseFactor = 0.7;
 /// Each answer raises the concurrency by this fraction.
 inline constexpr double kGrowthOfConcurrency = 0.02;
 /// The concurrency rises by at least this much, or a slow receiver would stay at one request at a time for minutes.
-inline constexpr double kLeastRise = 0.1;
+inline constexpr double kMinConcurrencyIncrease = 0.1;
 /// Each answer adds this many deliveries a second to the rate, within the two fractions below. A low rate thus grows
 /// faster in proportion than a high one, so relays that share a limit end up with equal parts of it.
 inline constexpr double kGrowthOfRate = 0.75;
@@ -88,7 +88,7 @@ inline constexpr Duration kLongestRetryAfterOfRate = 2s;
 inline constexpr std::size_t kRoundsOfTimeouts = 4;
 /// After the load has brought an endpoint down, its concurrency does not rise for this multiple of the outage's length.
 inline constexpr int kFreezeToOutageRatio = 10;
-inline constexpr Duration kLongestFreeze = 1min;
+inline constexpr Duration kLongestConcurrencyFreeze = 1min;
 inline constexpr int kRoundsOfRecovery = 10;  ///< In so many round trips, doubling reaches any load.
 
 }  // namespace waybill::flow_constants

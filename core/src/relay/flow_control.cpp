@@ -1,3 +1,6 @@
+// Implements the flow control of one endpoint: when to pause and probe it, how far to lower its rate and concurrency,
+// and whether a failure costs the event an attempt. A "refusal" is an answer such as 429 that costs no attempt, a "run"
+// is the series of failures since the last delivery, and a "preset" is a store's named set of recommended rules.
 // The rules, and the path of an event that gets a 429, are at the top of flow_control.hpp.
 
 #include "relay/flow_control.hpp"
@@ -41,30 +44,30 @@ Duration retry_after_of(const Outcome& outcome) {
 
 std::size_t FlowControl::most_events(Timestamp now) const noexcept {
   if (now < pause_end_ || now < probe_until_) return 0;
-  return is_probed() ? 1 : ramp_;
+  return is_probed() ? 1 : ramp_claim_size_;
 }
 
 bool FlowControl::holds_retries(const FlowSettings& settings) const noexcept {
   return (settings.probing.while_failing &&
-          (failure_streak_ >= kLongFailureStreak || (is_run_noted_ && is_failing()))) ||
+          (failure_streak_ >= kLongFailureStreak || (is_run_stored_ && is_failing()))) ||
          (settings.probing.in_proportion && down_since_ && !is_unreachable());
 }
 
 std::size_t FlowControl::most_retries(Timestamp now, const FlowSettings& settings) const noexcept {
   if (!holds_retries(settings)) return kUnlimited;
-  return now < round_time() ? 0 : kRetriesOfRound;
+  return now < next_retry_round_time() ? 0 : kRetriesPerRound;
 }
 
 std::optional<Timestamp> FlowControl::next_round(Timestamp now, const FlowSettings& settings) const noexcept {
-  return most_retries(now, settings) == 0 ? std::optional(round_time()) : std::nullopt;
+  return most_retries(now, settings) == 0 ? std::optional(next_retry_round_time()) : std::nullopt;
 }
 
 Timestamp FlowControl::take_retry_after(const Event& event) {
-  const auto found = refused_.find(event.id);
-  return found == refused_.end() ? Timestamp{} : std::exchange(found->second.not_before, {});
+  const auto found = refused_events_.find(event.id);
+  return found == refused_events_.end() ? Timestamp{} : std::exchange(found->second.not_before, {});
 }
 
-std::size_t FlowControl::take_share_of_retries(std::size_t slots, std::size_t held) noexcept {
+std::size_t FlowControl::take_retry_allowance(std::size_t slots, std::size_t held) noexcept {
   const std::size_t quarter = std::max<std::size_t>(1, std::min(slots, concurrency()) / 4);
   return quarter - std::min(quarter, held) + std::exchange(room_for_retries_, 0);
 }
@@ -73,16 +76,17 @@ std::size_t FlowControl::take_share_of_retries(std::size_t slots, std::size_t he
 // therefore lower the concurrency too.
 std::size_t FlowControl::concurrency() const noexcept {
   std::size_t most = concurrency_ == kNoLimit ? kUnlimited : static_cast<std::size_t>(concurrency_);
-  if (timeouts_ / kRoundsOfTimeouts > slots_) most = std::min(most, kRoundsOfTimeouts * slots_ * slots_ / timeouts_);
+  if (timeout_streak_ / kRoundsOfTimeouts > slots_)
+    most = std::min(most, kRoundsOfTimeouts * slots_ * slots_ / timeout_streak_);
   return std::max<std::size_t>(most, 1);
 }
 
 // A receiver that is down may have crashed under a burst, and the next one would crash it before its first answer.
 bool FlowControl::has_room(std::size_t under_way, Timestamp now) const noexcept {
-  return under_way < concurrency() && (under_way < slow_start_ || now >= slow_start_until_);
+  return under_way < concurrency() && (under_way < slow_start_limit_ || now >= slow_start_until_);
 }
 
-std::size_t FlowControl::begins_within(Duration time) const noexcept {
+std::size_t FlowControl::starts_allowed_within(Duration time) const noexcept {
   return rate_ == kNoLimit ? kUnlimited : 1 + static_cast<std::size_t>(rate_ * Seconds{time}.count());
 }
 
@@ -95,12 +99,12 @@ bool FlowControl::gives_way(Timestamp now, const FlowSettings& settings) const n
 // What happens
 
 void FlowControl::begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept {
-  idle_since_.reset();
+  probe_due_since_.reset();
   if (is_alone) fastest_since_idle_ = Duration::max();
-  if (is_alone && down_since_) slow_start_ = 1;
+  if (is_alone && down_since_) slow_start_limit_ = 1;
   if (is_alone) slow_start_until_ = now + kShortestOutage;
   if (is_probed()) probe_until_ = now + (is_unreachable() ? kLongestProbe : settings.pauses.first_pause);
-  if (is_retry(event) && holds_retries(settings)) next_round_ = now + pause(now, settings);
+  if (is_retry(event) && holds_retries(settings)) next_retry_round_ = now + pause(now, settings);
   if (rate_ != kNoLimit)
     next_begin_ = std::max(next_begin_, now - kPacingSlack) + std::chrono::ceil<Duration>(Seconds{1 / rate_});
 }
@@ -114,13 +118,14 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
   cancel(tried);
   if (outcome.kind == Kind::not_attempted) return;
   slots_ = tried.slots;
-  slow_start_ = slow_start_ < slots_ ? slow_start_ + 1 : kUnlimited;
+  slow_start_limit_ = slow_start_limit_ < slots_ ? slow_start_limit_ + 1 : kUnlimited;
   if (outcome.kind == Kind::unavailable) {
-    open_gap(tried, now);
+    begin_possible_outage(tried, now);
   } else {
-    fastest_ = std::min(fastest_, now.time - tried.begun.time);
-    close_gap(is_retry(event) || is_probed() || (ambiguous_failures_ >= kLongFailureStreak && timeouts_ == 0), tried,
-              now);
+    fastest_answer_ = std::min(fastest_answer_, now.time - tried.begun.time);
+    end_possible_outage(
+        is_retry(event) || is_probed() || (ambiguous_failures_ >= kLongFailureStreak && timeout_streak_ == 0), tried,
+        now);
     note_answer(tried, now);
   }
   if (outcome.kind == Kind::delivered)
@@ -131,9 +136,9 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
 
 void FlowControl::note_answer(const Try& tried, Moment now) noexcept {
   // An answer to an earlier request does not take back what the endpoint has said since.
-  if (tried.begun.number < paused_at_ && probes_ != Probes::after_ambiguous_failure) return;
-  if (is_probed() || (ramp_ != kUnlimited && tried.begun.number > ramped_at_)) {
-    ramp_ = is_probed() ? 2 : 2 * ramp_ < kRampEnd ? 2 * ramp_ : kUnlimited;
+  if (tried.begun.number < paused_at_ && probe_reason_ != ProbeReason::after_ambiguous_failure) return;
+  if (is_probed() || (ramp_claim_size_ != kUnlimited && tried.begun.number > ramped_at_)) {
+    ramp_claim_size_ = is_probed() ? 2 : 2 * ramp_claim_size_ < kRampEndClaimSize ? 2 * ramp_claim_size_ : kUnlimited;
     ramped_at_ = now.number;
   }
   end_pause();
@@ -141,91 +146,95 @@ void FlowControl::note_answer(const Try& tried, Moment now) noexcept {
 
 void FlowControl::end_pause() noexcept {
   down_since_.reset();
-  idle_since_.reset();
-  probes_ = Probes::none;
-  pause_ = 0s;
+  probe_due_since_.reset();
+  probe_reason_ = ProbeReason::none;
+  pause_length_ = 0s;
   pause_end_ = probe_until_ = retry_after_end_ = {};
   paused_at_ = ambiguous_failures_ = pause_threshold_ = 0;
 }
 
 void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings) {
   const Duration took = now.time - tried.begun.time;
-  deliveries_ = recent_deliveries(now.time) + 1;
-  delivered_ = now;
+  decaying_deliveries_ = recent_deliveries(now.time) + 1;
+  last_delivery_ = now;
   fastest_since_idle_ = std::min(fastest_since_idle_, took);
-  if (!has_queued(tried, settings) || took <= 2 * fastest_since_idle_)
+  if (!has_queued_at_receiver(tried, settings) || took <= 2 * fastest_since_idle_)
     raise_limits(tried, now.time);
   else if (tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
-  latest_begun_ = std::max(latest_begun_, tried.begun.time);
+  latest_success_start_ = std::max(latest_success_start_, tried.begun.time);
   if (is_retry(event)) room_for_retries_ += 2;
-  if (!refused_.empty() && refused_.erase(event.id) != 0) refused_delivered_at_ = now.number;
-  end_run(is_run_noted_ ? now.time + 1us : emptied_at_);  // A test's clock may not have moved since the run began.
+  if (!refused_events_.empty() && refused_events_.erase(event.id) != 0) refused_delivered_at_ = now.number;
+  end_run(is_run_stored_ ? now.time + 1us
+                         : runs_ended_before_);  // A test's clock may not have moved since the run began.
 }
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                                const FlowSettings& settings, std::optional<FailureWeight> weight) {
   const bool is_event_specific =
-      may_concern_event(outcome) &&
+      is_ambiguous_failure(outcome) &&
       track_refusal(event, outcome, tried.is_paced ? now : tried.begun, now.time - tried.begun.time >= kShortestOutage);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
   if (outcome.overloaded && retry_after_of(outcome) <= kLongestRetryAfterOfRate)
     note_overload(is_event_specific ? repeated_refusals_of(event) : 0, tried, now);
   // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
-  const bool is_still_behind = concurrency_ != kNoLimit && delivered_.number < tried.begun.number;
-  if (has_timed_out && (is_still_behind || has_queued(tried, settings)) && tried.begun.number > concurrency_cut_at_)
+  const bool is_still_behind = concurrency_ != kNoLimit && last_delivery_.number < tried.begun.number;
+  if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, settings)) &&
+      tried.begun.number > concurrency_cut_at_)
     cut_concurrency(tried.load, "queueing", now);
   if (pauses_at_once(outcome, settings) && !is_event_specific) {
-    begin_pause(outcome.never_counts ? Probes::after_refusal : Probes::after_unreachable, outcome, tried, now,
+    begin_pause(outcome.never_counts ? ProbeReason::after_refusal : ProbeReason::after_unreachable, outcome, tried, now,
                 settings);
     if (!outcome.never_counts) return;
   }
-  if (!weight) weight = weigh(event, outcome, settings);
+  if (!weight) weight = failure_weight_of(event, outcome, settings);
   // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
-  if (delivered_.number > tried.begun.number || weight == FailureWeight::none) return;
+  if (last_delivery_.number > tried.begun.number || weight == FailureWeight::none) return;
 
   if (failure_streak_++ == 0) streak_since_ = now.time;
-  timeouts_ += has_timed_out ? 1 : 0;
-  failed_at_ = now.time;
+  timeout_streak_ += has_timed_out ? 1 : 0;
+  last_failure_at_ = now.time;
   if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_event_specific &&
       weight == FailureWeight::full)
     count_ambiguous_failure(event, outcome, tried, now, settings);
-  if (is_failed_attempt(outcome) || (is_ambiguous_failure(outcome) && !down_since_))
+  if (is_failed_attempt(outcome) || (costs_attempt_unless_down(outcome) && !down_since_))
     extend_run(event, outcome, *weight, now.time);
-  next_round_ = now.time + pause(now.time, settings);
+  next_retry_round_ = now.time + pause(now.time, settings);
 }
 
 bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Moment now, bool is_slow) {
-  if (refused_.size() == kMostRefused) refused_.clear();  // Those that were cancelled would stay for ever.
-  const auto [found, is_first] = refused_.try_emplace(event.id, RefusedEvent{now.number});
+  if (refused_events_.size() == kMaxRememberedRefusals)
+    refused_events_.clear();  // Those that were cancelled would stay for ever.
+  const auto [found, is_first] = refused_events_.try_emplace(event.id, RefusedEvent{now.number});
   RefusedEvent& refused = found->second;
   const std::uint64_t before = std::exchange(refused.at, now.number);
   refused.not_before = {};
   refused.is_deferred = ++refused.failures == refused.defer_at_failures || is_slow;
-  if (refused.failures == refused.defer_at_failures) refused.defer_at_failures *= kProbesOfEvent;
-  const bool is_alone = std::exchange(refused.outages, outages_) == outages_;
+  if (refused.failures == refused.defer_at_failures) refused.defer_at_failures *= kProbesBeforeDeferral;
+  const bool is_alone = std::exchange(refused.outages, outage_count_) == outage_count_;
   // If another refused event has been delivered since, the overload hits events by chance, and not this one alone.
   if (is_first || (outcome.overloaded && refused_delivered_at_ > before)) return false;
   // If nothing else was sent, an event that was already refused alone is still taken to be. That applies only to
   // refusals that cost no attempt, since any other failure would then be counted against the event.
   const bool is_event_specific =
-      delivered_.number > before || (outcome.never_counts && refused.repeats > 0 && is_alone);
+      last_delivery_.number > before || (outcome.never_counts && refused.repeats > 0 && is_alone);
   refused.repeats += is_event_specific ? 1 : 0;
   return is_event_specific;
 }
 
 void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
                                           const FlowSettings& settings) {
-  if (++ambiguous_failures_ < kLongFailureStreak && delivered_.number != 0 &&
-      now.time - delivered_.time < kShortestOutage)
+  if (++ambiguous_failures_ < kLongFailureStreak && last_delivery_.number != 0 &&
+      now.time - last_delivery_.time < kShortestOutage)
     return;
   if (!settings.probing.in_proportion)
-    return begin_pause(Probes::after_ambiguous_failure, outcome, tried, now, settings);
+    return begin_pause(ProbeReason::after_ambiguous_failure, outcome, tried, now, settings);
   // While the endpoint is down, only a failed probe counts as a further outage.
-  if (!down_since_ || tried.begun.time >= next_round_ || tried.load == 1) go_down(now.time);
+  if (!down_since_ || tried.begun.time >= next_retry_round_ || tried.load == 1) go_down(now.time);
   if (outcome.retry_after)
-    retry_after_end_ = std::max(retry_after_end_, refused_[event.id].not_before = now.time + retry_after_of(outcome));
+    retry_after_end_ =
+        std::max(retry_after_end_, refused_events_[event.id].not_before = now.time + retry_after_of(outcome));
   if (!outcome.never_counts || ambiguous_failures_ < std::max(kLongFailureStreak, pause_threshold_)) return;
   pause_threshold_ = std::min(kRoundGrowth * ambiguous_failures_, ambiguous_failures_ + kLargestRound);
   pause_end_ = std::max(now.time + pause(now.time, settings), retry_after_end_);
@@ -233,81 +242,82 @@ void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& out
 }
 
 void FlowControl::go_down(Timestamp now) noexcept {
-  ++outages_;
-  idle_since_.reset();
+  ++outage_count_;
+  probe_due_since_.reset();
   if (!down_since_) down_since_ = now;
 }
 
-void FlowControl::begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now,
+void FlowControl::begin_pause(ProbeReason probes, const Outcome& outcome, const Try& tried, Moment now,
                               const FlowSettings& settings) {
   // A request that was under way when the pause began starts no new pause. Only its Retry-After can extend this one.
   if (tried.begun.number > paused_at_) {
     go_down(now.time);
     const BreakerOptions& pauses = settings.pauses;
     if (!settings.probing.in_proportion || pauses.always_doubles)
-      pause_ = std::min(is_probed() ? 2 * pause_ : pauses.first_pause, pauses.max_pause);
+      pause_length_ = std::min(is_probed() ? 2 * pause_length_ : pauses.first_pause, pauses.max_pause);
     else  // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
-      pause_ = probes == Probes::after_refusal ? pauses.first_pause : pause(now.time, settings);
-    probes_ = probes;
-    pause_end_ = now.time + pause_;
+      pause_length_ = probes == ProbeReason::after_refusal ? pauses.first_pause : pause(now.time, settings);
+    probe_reason_ = probes;
+    pause_end_ = now.time + pause_length_;
     paused_at_ = now.number;
-    pause_ = std::max(pause_, retry_after_of(outcome));
+    pause_length_ = std::max(pause_length_, retry_after_of(outcome));
   }
   pause_end_ = std::max(pause_end_, now.time + retry_after_of(outcome));
 }
 
 Duration FlowControl::pause(Timestamp now, const FlowSettings& settings) const noexcept {
-  const Duration trouble = has_failed_last() || run_ ? now - down_since_.value_or(streak_since_) : 0s;
+  const Duration trouble = has_failed_last() || failure_run_ ? now - down_since_.value_or(streak_since_) : 0s;
   return std::min(std::max(trouble / kOutageToPauseRatio, settings.pauses.first_pause), settings.pauses.max_pause);
 }
 
 void FlowControl::note_claim(Timestamp now, const FlowSettings& settings) noexcept {
   if (!down_since_ || now < std::max(next_try(settings), probe_until_)) return;
-  if (now - idle_since_.emplace(idle_since_.value_or(now)) >= kDownExpiresAfter) end_pause();
+  if (now - probe_due_since_.emplace(probe_due_since_.value_or(now)) >= kDownExpiresAfter) end_pause();
 }
 
 std::optional<Timestamp> FlowControl::down_expires_at() const noexcept {
-  return idle_since_ ? std::optional(*idle_since_ + kDownExpiresAfter) : std::nullopt;
+  return probe_due_since_ ? std::optional(*probe_due_since_ + kDownExpiresAfter) : std::nullopt;
 }
 
 void FlowControl::try_now(Timestamp now) noexcept {
   pause_end_ = std::min(pause_end_, now);
-  next_round_ = probe_until_ = retry_after_end_ = {};
-  for (auto& [id, refused] : refused_) refused.not_before = {};
+  next_retry_round_ = probe_until_ = retry_after_end_ = {};
+  for (auto& [id, refused] : refused_events_) refused.not_before = {};
 }
 
 // The limits
 
 /// Returns whether the endpoint was still delivering earlier requests half a timeout after this one began, and has
 /// delivered no clearly later one. A request that is slow by itself is overtaken, or is alone.
-bool FlowControl::has_queued(const Try& tried, const FlowSettings& settings) const noexcept {
-  return settings.timeout > 0s && tried.load > 1 && latest_begun_ - tried.begun.time < settings.timeout / 20 &&
-         delivered_.time - tried.begun.time > settings.timeout / 2;
+bool FlowControl::has_queued_at_receiver(const Try& tried, const FlowSettings& settings) const noexcept {
+  return settings.timeout > 0s && tried.load > 1 && latest_success_start_ - tried.begun.time < settings.timeout / 20 &&
+         last_delivery_.time - tried.begun.time > settings.timeout / 2;
 }
 
 double FlowControl::highest_rate(const Try& tried) const noexcept {
-  return static_cast<double>(tried.slots) / Seconds{std::max<Duration>(fastest_, 100us)}.count();
+  return static_cast<double>(tried.slots) / Seconds{std::max<Duration>(fastest_answer_, 100us)}.count();
 }
 
 // A limit for the whole endpoint refuses events by chance, and so rarely the same one three times. An event that is
 // refused so often has a limit of its own, such as its customer's. The cut that it caused is then undone.
 void FlowControl::note_overload(unsigned repeats, const Try& tried, Moment now) noexcept {
-  if (!tried.is_paced || delivered_.number == 0) return;
+  if (!tried.is_paced || last_delivery_.number == 0) return;
   if (repeats > 1) rate_ /= kDecreaseFactor;
-  if (repeats == 0 && tried.begun.number > rate_cut_at_ && delivered_.number > rate_cut_at_) {
+  if (repeats == 0 && tried.begun.number > rate_cut_at_ && last_delivery_.number > rate_cut_at_) {
     const double recent = recent_deliveries(now.time);
     const double cut =
         std::min(kDecreaseFactor * std::min(rate_, highest_rate(tried)), std::max(kLeastFirstRate, 2 * recent));
     rate_ = std::max({cut, std::min(rate_, kDecreaseFactor * recent), kLowestRate});
     rate_cut_at_ = now.number;
   }
-  if (rate_ >= highest_rate(tried) || now.time - delivered_.time > kRateLimitExpiresAfter + 2 * fastest_)
+  if (rate_ >= highest_rate(tried) || now.time - last_delivery_.time > kRateLimitExpiresAfter + 2 * fastest_answer_)
     rate_ = kNoLimit;
 }
 
 /// Returns about how many there were in the last second.
 double FlowControl::recent_deliveries(Timestamp now) const noexcept {
-  return now == delivered_.time ? deliveries_ : deliveries_ * std::exp(-Seconds{now - delivered_.time}.count());
+  return now == last_delivery_.time ? decaying_deliveries_
+                                    : decaying_deliveries_ * std::exp(-Seconds{now - last_delivery_.time}.count());
 }
 
 void FlowControl::cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept {
@@ -321,7 +331,7 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
   const double most = kGrowthOfRound / static_cast<double>(tried.load);
   rate_ *= 1 + std::min(most, std::clamp(kGrowthOfRate / rate_, kLeastGrowth, kMostGrowth));
   if (now >= concurrency_frozen_until_)
-    concurrency_ += std::max(kLeastRise, concurrency_ * std::min(most, kGrowthOfConcurrency));
+    concurrency_ += std::max(kMinConcurrencyIncrease, concurrency_ * std::min(most, kGrowthOfConcurrency));
   if (rate_ >= highest_rate(tried)) rate_ = kNoLimit;
   if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
 }
@@ -330,26 +340,28 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
 // crashed, or a batch was too large for the link. Events that hang look the same, but get no answer afterwards.
 
 bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
-  return last_gap_.length > 0s && now - last_gap_.ended < kShortestOutage + kRoundsOfRecovery * fastest_;
+  return last_outage_.length > 0s && now - last_outage_.ended < kShortestOutage + kRoundsOfRecovery * fastest_answer_;
 }
 
-void FlowControl::open_gap(const Try& tried, Moment now) noexcept {
-  if (gap_) return;
-  const bool was_raised = ramp_ != kUnlimited || has_just_recovered(now.time) || tried.load >= concurrency();
-  gap_ = Gap{now, was_raised && tried.slots != kUnlimited ? tried.load : 0, now.time - tried.begun.time};
+void FlowControl::begin_possible_outage(const Try& tried, Moment now) noexcept {
+  if (possible_outage_) return;
+  const bool was_raised = ramp_claim_size_ != kUnlimited || has_just_recovered(now.time) || tried.load >= concurrency();
+  possible_outage_ =
+      PossibleOutage{now, was_raised && tried.slots != kUnlimited ? tried.load : 0, now.time - tried.begun.time};
 }
 
-void FlowControl::close_gap(bool shows_outage, const Try& tried, Moment now) noexcept {
-  if (gap_ && tried.begun.number > gap_->begun.number) {
-    gap_->length += now.time - gap_->begun.time;
-    gap_->ended = now.time;
-    if ((failure_streak_ > 1 || is_probed()) && tried.begun.time - gap_->begun.time >= kShortestOutage)
-      last_gap_ = *gap_;
-    gap_.reset();
+void FlowControl::end_possible_outage(bool shows_outage, const Try& tried, Moment now) noexcept {
+  if (possible_outage_ && tried.begun.number > possible_outage_->begun.number) {
+    possible_outage_->length += now.time - possible_outage_->begun.time;
+    possible_outage_->ended = now.time;
+    if ((failure_streak_ > 1 || is_probed()) && tried.begun.time - possible_outage_->begun.time >= kShortestOutage)
+      last_outage_ = *possible_outage_;
+    possible_outage_.reset();
   }
-  if (last_gap_.load < 2 || !shows_outage || !has_just_recovered(now.time)) return;
-  cut_concurrency(std::exchange(last_gap_.load, 0), "outage", now);
-  concurrency_frozen_until_ = now.time + std::min(kFreezeToOutageRatio * last_gap_.length, kLongestFreeze);
+  if (last_outage_.load < 2 || !shows_outage || !has_just_recovered(now.time)) return;
+  cut_concurrency(std::exchange(last_outage_.load, 0), "outage", now);
+  concurrency_frozen_until_ =
+      now.time + std::min(kFreezeToOutageRatio * last_outage_.length, kLongestConcurrencyFreeze);
 }
 
 void FlowControl::add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const {
@@ -371,7 +383,8 @@ bool FlowControl::has_success_since_last_failure(const Event& event, const Outco
 
 // Events that have failed while others were delivered weigh less, so that three bad events in a quiet hour don't look
 // like an outage. An event that is proven bad has no weight, or it would be sent as a probe all night.
-FailureWeight FlowControl::weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const {
+FailureWeight FlowControl::failure_weight_of(const Event& event, const Outcome& outcome,
+                                             const FlowSettings& settings) const {
   if (!needs_success_between_failures(event, settings)) return FailureWeight::full;
   if (is_proven_bad(event, settings)) return FailureWeight::none;
   return event.retry_count > 1 || has_success_since_last_failure(event, outcome, settings) ? FailureWeight::light
@@ -387,30 +400,30 @@ std::int32_t FlowControl::attempts_for(const Event& event, const Outcome& outcom
   // No other event may ever be delivered, as when this is the first event of the only aggregate. So that it does not
   // block its aggregate for ever, it loses all its attempts once it has failed for the whole time of the policy.
   const bool has_outlasted_policy =
-      run_ && !is_failing() && std::chrono::hours{run_->hours} > settings.retry->total_delay();
+      failure_run_ && !is_failing() && std::chrono::hours{failure_run_->hours} > settings.retry->total_delay();
   return has_outlasted_policy ? event.max_retry_count - event.retry_count : 0;
 }
 
 unsigned FlowControl::repeated_refusals_of(const Event& event) const {
-  const auto found = refused_.find(event.id);
-  return found == refused_.end() ? 0 : found->second.repeats;
+  const auto found = refused_events_.find(event.id);
+  return found == refused_events_.end() ? 0 : found->second.repeats;
 }
 
-std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& outcome,
-                                             const FlowSettings& settings) const {
+std::optional<Duration> FlowControl::delay_without_attempt(const Event& event, const Outcome& outcome,
+                                                           const FlowSettings& settings) const {
   if (const unsigned repeats = outcome.never_counts ? repeated_refusals_of(event) : 0) {
-    const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedGrowth, repeats)}, kLongestRefusedWait);
+    const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedWaitGrowthFactor, repeats)}, kLongestRefusedWait);
     return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
   }
   // The Retry-After of an endpoint that is down is kept here and not in the store, so `waybill try` can overrule it.
-  const auto found = refused_.find(event.id);
+  const auto found = refused_events_.find(event.id);
   const bool is_kept_here =
-      pauses_at_once(outcome, settings) || (found != refused_.end() && found->second.not_before != Timestamp{});
+      pauses_at_once(outcome, settings) || (found != refused_events_.end() && found->second.not_before != Timestamp{});
   const Duration retry_after = is_kept_here ? 0s : retry_after_of(outcome);
   // Without a preset, the event keeps its due time and so is the next probe, unless it is deferred to let another try.
   if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
-    if (found == refused_.end() || !found->second.is_deferred) return std::nullopt;
-    const Duration pause = std::min(std::max(pause_, settings.pauses.first_pause), settings.pauses.max_pause);
+    if (found == refused_events_.end() || !found->second.is_deferred) return std::nullopt;
+    const Duration pause = std::min(std::max(pause_length_, settings.pauses.first_pause), settings.pauses.max_pause);
     return std::max(retry_after, pause + std::min(pause, kDownExpiresAfter / 2));
   }
   if (!needs_success_between_failures(event, settings))
@@ -421,7 +434,7 @@ std::optional<Duration> FlowControl::wait_of(const Event& event, const Outcome& 
 // The run of failures
 
 void FlowControl::extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept {
-  FailureRun& run = run_ ? *run_ : run_.emplace(FailureRun{now, now, false, 0, now});
+  FailureRun& run = failure_run_ ? *failure_run_ : failure_run_.emplace(FailureRun{now, now, false, 0, now});
   if (!run.is_failing && !is_retry(event)) {
     run = {run.since, now, false, 0, now};
     streak_since_ = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
@@ -433,54 +446,55 @@ void FlowControl::extend_run(const Event& event, const Outcome& outcome, Failure
   has_failed_retry_ = has_failed_retry_ || (is_retry(event) && outcome.kind != Kind::rejected);
   if (weight != FailureWeight::full) return;
   const auto has_room = [&](const auto& id) { return !id || id == event.id; };
-  if (auto* const place = std::find_if(first_failed_.begin(), first_failed_.end(), has_room);
-      place != first_failed_.end())
+  if (auto* const place = std::find_if(first_failed_event_ids_.begin(), first_failed_event_ids_.end(), has_room);
+      place != first_failed_event_ids_.end())
     *place = event.id;
   else
     run.is_failing = true;
 }
 
-bool FlowControl::has_outlived(const FailureRun& run) const noexcept {
-  return std::max(delivered_.time, emptied_at_) > run.since;
+bool FlowControl::is_failure_run_over(const FailureRun& run) const noexcept {
+  return std::max(last_delivery_.time, runs_ended_before_) > run.since;
 }
 
 bool FlowControl::lacks_probe(Timestamp now) const noexcept {
-  return run_ && !down_since_ && now > std::max(next_round_, failed_at_) + kProbeIsOverdue;
+  return failure_run_ && !down_since_ && now > std::max(next_retry_round_, last_failure_at_) + kProbeIsOverdue;
 }
 
 void FlowControl::adopt(const FailureRun& noted) noexcept {
-  (run_ ? *run_ : run_.emplace(noted)).merge(noted);
-  streak_since_ = run_->joined;
-  has_failed_retry_ = is_run_noted_ = true;
+  (failure_run_ ? *failure_run_ : failure_run_.emplace(noted)).merge(noted);
+  streak_since_ = failure_run_->joined;
+  has_failed_retry_ = is_run_stored_ = true;
 }
 
 void FlowControl::end_run(std::optional<Timestamp> emptied_at) noexcept {
-  emptied_at_ = emptied_at.value_or(emptied_at_);
-  run_.reset();
-  first_failed_ = {};
-  has_failed_retry_ = is_run_noted_ = false;
-  next_round_ = {};
-  if (emptied_at) failure_streak_ = timeouts_ = 0;
+  runs_ended_before_ = emptied_at.value_or(runs_ended_before_);
+  failure_run_.reset();
+  first_failed_event_ids_ = {};
+  has_failed_retry_ = is_run_stored_ = false;
+  next_retry_round_ = {};
+  if (emptied_at) failure_streak_ = timeout_streak_ = 0;
 }
 
 // Views
 
 DestinationCondition FlowControl::condition() const noexcept {
   if (down_since_) return DestinationCondition::down;
-  if (!run_) return DestinationCondition::up;
+  if (!failure_run_) return DestinationCondition::up;
   return is_failing() ? DestinationCondition::failing : DestinationCondition::suspect;
 }
 
 Timestamp FlowControl::next_try(const FlowSettings& settings) const noexcept {
-  return std::max({pause_end_, retry_after_end_, holds_retries(settings) ? next_round_ : Timestamp{}});
+  return std::max({pause_end_, retry_after_end_, holds_retries(settings) ? next_retry_round_ : Timestamp{}});
 }
 
 std::optional<Timestamp> FlowControl::delivered_at() const noexcept {
-  return delivered_.number != 0 ? std::optional(delivered_.time) : std::nullopt;
+  return last_delivery_.number != 0 ? std::optional(last_delivery_.time) : std::nullopt;
 }
 
-bool FlowControl::is_calm() const noexcept {
-  return !has_failed_last() && !run_ && ramp_ == kUnlimited && rate_ == kNoLimit && concurrency_ == kNoLimit;
+bool FlowControl::is_healthy_and_unlimited() const noexcept {
+  return !has_failed_last() && !failure_run_ && ramp_claim_size_ == kUnlimited && rate_ == kNoLimit &&
+         concurrency_ == kNoLimit;
 }
 
 }  // namespace waybill

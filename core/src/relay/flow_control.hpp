@@ -21,10 +21,13 @@
 //  5. A failure costs an attempt if it is the event's first, or if another event was delivered since the event last
 //     failed. So an outage makes no event dead, while a bad event still runs out of attempts.
 //
-// These are the rules with a preset. Without one, the flags of FlowSettings::probing are off by default: a single
-// refusal pauses the endpoint, pauses double, and each `retry` outcome costs an attempt.
+// These are the rules with a preset (defined below). Without one, the flags of FlowSettings::probing are off by
+// default: a single refusal pauses the endpoint, pauses double, and each `retry` outcome costs an attempt.
 //
-// What happens to an event that gets HTTP 429, with a preset:
+// What happens to an event that gets HTTP 429 depends on whether its store has a preset. A preset is a named set of
+// recommended settings, `production` or `device`, that is kept in the store and given once, as in `waybill init
+// --preset production`. Both set `on-failing=wait`, `probes=proportional` and a retry policy of 40 attempts, which turn
+// on the flags of FlowSettings::probing. With a preset:
 //
 //  1. The HTTP transport (http_outcome.cpp) reports the outcome `unavailable` with the Retry-After and three flags:
 //     `never_counts` (it must cost no attempt), `in_doubt` (it may concern only this event) and `overloaded`.
@@ -36,9 +39,9 @@
 //     the 16th refusal in a row, count_ambiguous_failure() marks it as down. All retries then wait for the Retry-After
 //     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
 //  5. In the relay's next step, Judge::settle_without_attempt() has the event stored as failed with an unchanged
-//     `retry_count`. So no number of 429s makes an event dead. wait_of() gives its due time: after the Retry-After or
-//     the retry delay, whichever is longer. The Retry-After of an endpoint that is down stays in memory instead, where
-//     `waybill try` can overrule it.
+//     `retry_count`. So no number of 429s makes an event dead. delay_without_attempt() gives its due time: after the
+//     Retry-After or the retry delay, whichever is longer. The Retry-After of an endpoint that is down stays in memory
+//     instead, where `waybill try` can overrule it.
 //  6. When the event is due, a claim takes it again, as far as most_events() and most_retries() allow.
 //  7. If it gets another 429 although other events were delivered in between, track_refusal() concludes that the
 //     refusal is specific to this event. The event then waits alone, 1.5 times as long each time, up to 5 minutes (or
@@ -109,13 +112,13 @@ class FlowControl {
   [[nodiscard]] std::size_t most_retries(Timestamp now, const FlowSettings& settings) const noexcept;
   /// Returns how many more retries a window with these `slots` may claim when it already has `held` retries. The call
   /// uses up the extra room that successful retries have earned.
-  [[nodiscard]] std::size_t take_share_of_retries(std::size_t slots, std::size_t held) noexcept;
+  [[nodiscard]] std::size_t take_retry_allowance(std::size_t slots, std::size_t held) noexcept;
   /// Returns how many deliveries may be under way at once, or kUnlimited.
   [[nodiscard]] std::size_t concurrency() const noexcept;
   /// Returns whether one more delivery may begin. While the endpoint is down, a burst begins with one, then two.
   [[nodiscard]] bool has_room(std::size_t under_way, Timestamp now) const noexcept;
   /// Returns how many deliveries the current rate allows within `time`, or kUnlimited.
-  [[nodiscard]] std::size_t begins_within(Duration time) const noexcept;
+  [[nodiscard]] std::size_t starts_allowed_within(Duration time) const noexcept;
   /// Returns the earliest time at which the rate allows the next delivery.
   [[nodiscard]] Timestamp next_begin() const noexcept { return next_begin_; }
   [[nodiscard]] Timestamp pause_end() const noexcept { return pause_end_; }
@@ -155,8 +158,8 @@ class FlowControl {
                                           const FlowSettings& settings) const;
   /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
   /// most_retries() may still hold it back. With nullopt, the event keeps its old due time.
-  [[nodiscard]] std::optional<Duration> wait_of(const Event& event, const Outcome& outcome,
-                                                const FlowSettings& settings) const;
+  [[nodiscard]] std::optional<Duration> delay_without_attempt(const Event& event, const Outcome& outcome,
+                                                              const FlowSettings& settings) const;
   /// Returns how often the event was refused again although other events were delivered in between.
   [[nodiscard]] unsigned repeated_refusals_of(const Event& event) const;
   /// Returns the length of the next pause: a fifth of the time that the trouble has lasted, within the settings'
@@ -166,32 +169,34 @@ class FlowControl {
   // Views.
 
   [[nodiscard]] DestinationCondition condition() const noexcept;
-  [[nodiscard]] bool is_failing() const noexcept { return run_ && run_->is_failing; }
+  [[nodiscard]] bool is_failing() const noexcept { return failure_run_ && failure_run_->is_failing; }
   [[nodiscard]] std::optional<Timestamp> down_since() const noexcept { return down_since_; }
   /// Returns when the current pause, Retry-After and wait for a round of retries are all over.
   [[nodiscard]] Timestamp next_try(const FlowSettings& settings) const noexcept;
   /// Returns how often the endpoint has gone down, or a probe has found it still down.
-  [[nodiscard]] std::uint64_t outages() const noexcept { return outages_; }
+  [[nodiscard]] std::uint64_t outages() const noexcept { return outage_count_; }
   /// Returns whether events are sent one at a time, as probes.
-  [[nodiscard]] bool is_probed() const noexcept { return probes_ != Probes::none; }
-  [[nodiscard]] bool is_unreachable() const noexcept { return probes_ == Probes::after_unreachable; }
+  [[nodiscard]] bool is_probed() const noexcept { return probe_reason_ != ProbeReason::none; }
+  [[nodiscard]] bool is_unreachable() const noexcept { return probe_reason_ == ProbeReason::after_unreachable; }
   [[nodiscard]] bool has_failed_last() const noexcept { return failure_streak_ > 0 || down_since_; }
   [[nodiscard]] std::optional<Timestamp> delivered_at() const noexcept;
   /// Appends the rate and the concurrency to `limits`, each only if it is lowered.
   void add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const;
   /// Returns whether the endpoint has no current failure and no limit, so that claims and views can ignore it.
-  [[nodiscard]] bool is_calm() const noexcept;
+  [[nodiscard]] bool is_healthy_and_unlimited() const noexcept;
 
   // The run of failures, which relays share through the store.
 
   /// Returns the failures since the last delivery, or nullopt if there are none.
-  [[nodiscard]] const std::optional<FailureRun>& run() const noexcept { return run_; }
+  [[nodiscard]] const std::optional<FailureRun>& run() const noexcept { return failure_run_; }
   /// Returns whether the run is more than a stray error.
-  [[nodiscard]] bool is_run_lasting() const noexcept { return run_ && (run_->is_failing || has_failed_retry_); }
+  [[nodiscard]] bool is_run_lasting() const noexcept {
+    return failure_run_ && (failure_run_->is_failing || has_failed_retry_);
+  }
   /// Returns whether the run is recorded in the store.
-  [[nodiscard]] bool is_run_noted() const noexcept { return is_run_noted_; }
+  [[nodiscard]] bool is_run_stored() const noexcept { return is_run_stored_; }
   /// Returns whether `run` is over: since it began, an event was delivered or no failed event was left.
-  [[nodiscard]] bool has_outlived(const FailureRun& run) const noexcept;
+  [[nodiscard]] bool is_failure_run_over(const FailureRun& run) const noexcept;
   /// Returns whether a probe is overdue, so that no event may be left for one.
   [[nodiscard]] bool lacks_probe(Timestamp now) const noexcept;
   /// Merges a run that is recorded in the store into this endpoint's own.
@@ -201,7 +206,7 @@ class FlowControl {
 
  private:
   /// Says why new events go one at a time.
-  enum class Probes : std::uint8_t { none, after_unreachable, after_refusal, after_ambiguous_failure };
+  enum class ProbeReason : std::uint8_t { none, after_unreachable, after_refusal, after_ambiguous_failure };
   /// What is remembered of an event that found the endpoint unavailable, perhaps through its own fault.
   struct RefusedEvent {
     std::uint64_t at{0};       ///< The Moment::number of its last failure.
@@ -210,13 +215,13 @@ class FlowControl {
     unsigned failures{0};
     /// Without a preset, the same event would be every probe. So at this number of failures it is deferred, which lets
     /// another event be the probe.
-    unsigned defer_at_failures{flow_constants::kProbesOfEvent};
+    unsigned defer_at_failures{flow_constants::kProbesBeforeDeferral};
     bool is_deferred{false};
     Timestamp not_before{};  ///< See take_retry_after().
   };
   /// A possible outage. It begins when an event finds the endpoint unavailable, and ends when a later request gets an
   /// answer. If the relay was raising the load when it began, the load has probably caused it.
-  struct Gap {
+  struct PossibleOutage {
     Moment begun{};
     std::size_t load{0};  ///< The load at its start if the load was being raised then, and otherwise 0.
     Duration length{0};   ///< Counted from the start of the first delivery that failed.
@@ -230,7 +235,8 @@ class FlowControl {
   /// has failed in this way before, and other events were delivered in between.
   [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, Moment now, bool is_slow);
   /// Returns how much this failure says about the endpoint, rather than about the event.
-  [[nodiscard]] FailureWeight weigh(const Event& event, const Outcome& outcome, const FlowSettings& settings) const;
+  [[nodiscard]] FailureWeight failure_weight_of(const Event& event, const Outcome& outcome,
+                                                const FlowSettings& settings) const;
   /// Returns whether the endpoint has delivered another event since this event last failed.
   [[nodiscard]] bool has_success_since_last_failure(const Event& event, const Outcome& outcome,
                                                     const FlowSettings& settings) const;
@@ -242,13 +248,16 @@ class FlowControl {
   void extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
   void go_down(Timestamp now) noexcept;
   /// Holds back all events for a pause, after which they are sent one at a time until the endpoint answers.
-  void begin_pause(Probes probes, const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings);
+  void begin_pause(ProbeReason probes, const Outcome& outcome, const Try& tried, Moment now,
+                   const FlowSettings& settings);
   void end_pause() noexcept;
-  [[nodiscard]] Timestamp round_time() const noexcept { return std::max(next_round_, retry_after_end_); }
+  [[nodiscard]] Timestamp next_retry_round_time() const noexcept {
+    return std::max(next_retry_round_, retry_after_end_);
+  }
   /// Returns whether retries are sent only in small rounds, with a pause between the rounds.
   [[nodiscard]] bool holds_retries(const FlowSettings& settings) const noexcept;
 
-  [[nodiscard]] bool has_queued(const Try& tried, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] bool has_queued_at_receiver(const Try& tried, const FlowSettings& settings) const noexcept;
   /// Returns the rate that the sender would reach with all its slots. A limit above that has no effect.
   [[nodiscard]] double highest_rate(const Try& tried) const noexcept;
   /// Cuts the rate after an answer such as 429 or 503. `repeats` is 0 unless the refusal is specific to the event.
@@ -256,48 +265,48 @@ class FlowControl {
   [[nodiscard]] double recent_deliveries(Timestamp now) const noexcept;
   void cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept;
   void raise_limits(const Try& tried, Timestamp now) noexcept;
-  void open_gap(const Try& tried, Moment now) noexcept;
-  void close_gap(bool shows_outage, const Try& tried, Moment now) noexcept;
+  void begin_possible_outage(const Try& tried, Moment now) noexcept;
+  void end_possible_outage(bool shows_outage, const Try& tried, Moment now) noexcept;
   [[nodiscard]] bool has_just_recovered(Timestamp now) const noexcept;
 
   static constexpr double kNoLimit = std::numeric_limits<double>::infinity();
 
   // The last deliveries.
-  Moment delivered_{};
-  double deliveries_{0};                          ///< A count of deliveries that decays by the factor e each second.
-  Timestamp latest_begun_{};                      ///< The latest start among all successful deliveries.
-  Duration fastest_{Duration::max()};             ///< The shortest time in which the endpoint has ever answered.
+  Moment last_delivery_{};
+  double decaying_deliveries_{0};                 ///< A count of deliveries that decays by the factor e each second.
+  Timestamp latest_success_start_{};              ///< The latest start among all successful deliveries.
+  Duration fastest_answer_{Duration::max()};      ///< The shortest time in which the endpoint has ever answered.
   Duration fastest_since_idle_{Duration::max()};  ///< The quickest delivery since the endpoint was last idle.
 
   // The failures since the last delivery. A failure is not counted if another event was delivered while it was under
   // way.
   std::size_t failure_streak_{0};
   std::size_t ambiguous_failures_{0};  ///< See count_ambiguous_failure().
-  std::size_t timeouts_{0};
+  std::size_t timeout_streak_{0};
   Timestamp streak_since_{};
-  Timestamp failed_at_{};
-  Timestamp next_round_{};  ///< When the next round of retries may be sent.
+  Timestamp last_failure_at_{};
+  Timestamp next_retry_round_{};  ///< When the next round of retries may be sent.
   std::size_t room_for_retries_{0};
-  std::unordered_map<std::int64_t, RefusedEvent> refused_;  ///< The key is the event's id.
+  std::unordered_map<std::int64_t, RefusedEvent> refused_events_;  ///< The key is the event's id.
   std::uint64_t refused_delivered_at_{0};  ///< The Moment::number at which a refused event was last delivered.
-  std::optional<FailureRun> run_;
-  std::array<std::optional<std::int64_t>, 2> first_failed_{};  ///< The run's first different events.
+  std::optional<FailureRun> failure_run_;
+  std::array<std::optional<std::int64_t>, 2> first_failed_event_ids_{};  ///< The run's first different events.
   bool has_failed_retry_{false};
-  bool is_run_noted_{false};
-  Timestamp emptied_at_{};  ///< Runs that began before this time are over. See has_outlived().
+  bool is_run_stored_{false};
+  Timestamp runs_ended_before_{};  ///< Runs that began before this time are over. See is_failure_run_over().
 
   // Pauses and probes.
   std::optional<Timestamp> down_since_;
-  std::uint64_t outages_{0};
-  Probes probes_{Probes::none};
-  Duration pause_{0};
+  std::uint64_t outage_count_{0};
+  ProbeReason probe_reason_{ProbeReason::none};
+  Duration pause_length_{0};
   Timestamp pause_end_{};
   std::uint64_t paused_at_{0};      ///< The Moment::number of the pause's start. Requests from before it are no probes.
   std::size_t pause_threshold_{0};  ///< The number of refusals in a row at which the next pause begins.
   Timestamp retry_after_end_{};
-  Timestamp probe_until_{};              ///< The probe under way keeps other events out until then at most.
-  std::optional<Timestamp> idle_since_;  ///< Since then a probe has been due, and no event was sent.
-  std::size_t ramp_{kUnlimited};         ///< The size of claims after a pause. It doubles with each round trip.
+  Timestamp probe_until_{};                   ///< The probe under way keeps other events out until then at most.
+  std::optional<Timestamp> probe_due_since_;  ///< Since then a probe has been due, and no event was sent.
+  std::size_t ramp_claim_size_{kUnlimited};   ///< The size of claims after a pause. It doubles with each round trip.
   std::uint64_t ramped_at_{0};
 
   // The limits.
@@ -309,10 +318,10 @@ class FlowControl {
   const char* concurrency_reason_{""};
   Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.
   std::size_t slots_{kUnlimited};
-  std::size_t slow_start_{kUnlimited};  ///< The concurrency while the endpoint is down. Each outcome adds one.
-  Timestamp slow_start_until_{};        ///< `slow_start_` ends then, in case a request hangs.
-  std::optional<Gap> gap_;
-  Gap last_gap_;
+  std::size_t slow_start_limit_{kUnlimited};  ///< The concurrency while the endpoint is down. Each outcome adds one.
+  Timestamp slow_start_until_{};              ///< `slow_start_limit_` ends then, in case a request hangs.
+  std::optional<PossibleOutage> possible_outage_;
+  PossibleOutage last_outage_;
 };
 
 }  // namespace waybill

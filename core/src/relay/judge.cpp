@@ -1,3 +1,7 @@
+// Decides what each delivery's outcome means for its event: success, a retry, a dead event, or a return to the store at
+// no cost. The result is a settlement, the change to record in the store. Outcomes are also reported to the route's
+// gate (its flow control and rate limit), to metrics and to the log.
+
 #include "relay/judge.hpp"
 
 #include <algorithm>
@@ -19,7 +23,7 @@ bool any_glob_matches(const std::vector<std::string>& globs, std::string_view te
 }
 
 /// Returns nullptr for an event that was neither delivered nor refused, which is not counted.
-const char* counter_of(Outcome::Kind kind) {
+const char* metric_name_of(Outcome::Kind kind) {
   switch (kind) {
     case Outcome::Kind::delivered:
       return "events_delivered_total";
@@ -36,8 +40,8 @@ const char* counter_of(Outcome::Kind kind) {
 
 /// Returns how long the store must delay a released event: as the transport says, or because its endpoint is paused and
 /// claims would not skip it, since there was no room to remember the endpoint or the store ignores EndpointLimits.
-std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* limits, const Event& event,
-                                       const Outcome& outcome) {
+std::optional<Duration> delay_of_released_event(const Gate& gate, const EndpointLimits* limits, const Event& event,
+                                                const Outcome& outcome) {
   constexpr Duration kShortest = std::chrono::seconds{30};
   if (is_postponed(outcome)) return outcome.retry_after;
   if (outcome.kind == Outcome::Kind::unavailable && outcome.endpoint.any() &&
@@ -48,14 +52,15 @@ std::optional<Duration> pause_in_store(const Gate& gate, const EndpointLimits* l
   return found != limits->most.end() && found->second == 0 ? std::optional{kShortest} : std::nullopt;
 }
 
-Duration length_of(const EndedEvents::Times& times) { return std::max(Duration{0}, times.ended - times.begun); }
+Duration delivery_duration(const EndedEvents::Times& times) { return std::max(Duration{0}, times.ended - times.begun); }
 
 /// Calls the observer once for each group of adjacent events whose deliveries took about equally long.
 void notify_observer(const EndedEvents& ended, Timestamp zero, const Outcomes& done) {
   constexpr Duration kAlike = std::chrono::milliseconds{20};
   for (std::size_t first = 0, end = 0; first < ended.events.size(); first = end) {
-    const Duration took = length_of(ended.times[first]);
-    while (end < ended.events.size() && std::chrono::abs(length_of(ended.times[end]) - took) <= kAlike + took / 10)
+    const Duration took = delivery_duration(ended.times[first]);
+    while (end < ended.events.size() &&
+           std::chrono::abs(delivery_duration(ended.times[end]) - took) <= kAlike + took / 10)
       ++end;
     done.observer(std::span(ended.events).subspan(first, end - first),
                   std::span(ended.outcomes).subspan(first, end - first), zero + ended.times[first].ended, took);
@@ -95,12 +100,12 @@ void Judge::judge(EndedEvents& ended, Timestamp zero, Outcomes& done) {
   const auto by_end = [](const auto& a, const auto& b) { return a.ended < b.ended; };
   const Timestamp now = zero + std::max_element(ended.times.begin(), ended.times.end(), by_end)->ended;
   log_report(report(ended, now), now);
-  measure(ended, zero);
+  report_metrics(ended, zero);
   if (done.observer) notify_observer(ended, zero, done);
   const std::size_t first = done.settlements.size();
   const EndpointLimits* const limits = ended.terms.pass->endpoints().get();
   for (std::size_t at = 0; at < ended.events.size(); ++at)
-    add_settlement({zero + ended.times[at].ended, length_of(ended.times[at]), limits, ended.terms.may_wait},
+    add_settlement({zero + ended.times[at].ended, delivery_duration(ended.times[at]), limits, ended.terms.may_wait},
                    ended.events[at], ended.outcomes[at], done);
   for (const std::size_t at : ended.superseded) done.origins[first + at].is_superseded = true;
 }
@@ -112,8 +117,8 @@ Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
   LockedGate gate(*route_.gate);
   for (std::size_t at = 0; at < ended.events.size(); ++at) {
     Outcome& outcome = ended.outcomes[at];
-    if (!is_ambiguous_failure(outcome)) continue;
-    const FlowControl& flow = gate.flow().judge_of(ended.events[at], outcome);
+    if (!costs_attempt_unless_down(outcome)) continue;
+    const FlowControl& flow = gate.flow().flow_control_for(ended.events[at], outcome);
     if (flow.down_since() || (ended.terms.is_probe && flow.repeated_refusals_of(ended.events[at]) == 0)) continue;
     outcome.kind = Outcome::Kind::retry;
     outcome.maybe_all = false;
@@ -122,12 +127,12 @@ Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
 }
 
 // Adjacent events with the same type and outcome are counted in one call.
-void Judge::measure(const EndedEvents& ended, Timestamp zero) const {
+void Judge::report_metrics(const EndedEvents& ended, Timestamp zero) const {
   const std::vector<Event>& events = ended.events;
   ITelemetry& telemetry = setting_.telemetry;
   std::vector<Duration> lengths;
   for (const EndedEvents::Times& times : ended.times)
-    if (times.has_begun && !times.is_batched_with_previous) lengths.push_back(length_of(times));
+    if (times.has_begun && !times.is_batched_with_previous) lengths.push_back(delivery_duration(times));
   if (!lengths.empty()) telemetry.observe("delivery_seconds", {route_.name}, lengths);
   std::vector<Duration> ages;
   for (std::size_t first = 0, at = 0; first < events.size(); first = at) {
@@ -135,7 +140,7 @@ void Judge::measure(const EndedEvents& ended, Timestamp zero) const {
     const std::string& type = events[first].event_type;
     for (; at < events.size() && ended.outcomes[at].kind == kind && events[at].event_type == type; ++at)
       if (kind == Outcome::Kind::delivered) ages.push_back(zero + ended.times[at].ended - events[at].create_time);
-    if (const char* counter = counter_of(kind)) telemetry.count(counter, {route_.name, type}, at - first);
+    if (const char* counter = metric_name_of(kind)) telemetry.count(counter, {route_.name, type}, at - first);
   }
   if (!ages.empty()) telemetry.observe("event_age_at_delivery_seconds", {route_.name}, ages);
 }
@@ -166,19 +171,21 @@ void Judge::log_report(const Gate::Report& report, Timestamp now) {
     setting_.telemetry.count("destination_unavailable_total", {route_.name}, 1);
   if (news != Gate::News::down) return;
   const DestinationState state = route_.gate->state();
-  if (warned_at_ >= state.down_since && std::chrono::abs(now - warned_at_.value_or(now)) < kRemindEvery) return;
-  warned_at_ = now;
+  if (outage_warned_at_ >= state.down_since && std::chrono::abs(now - outage_warned_at_.value_or(now)) < kRemindEvery)
+    return;
+  outage_warned_at_ = now;
   log(LogLevel::warning, route_.name + " is unavailable: " + state.last_error +
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
 }
 
-void Judge::add_settlement(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done) {
+void Judge::add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
+                           Outcomes& done) {
   Settlement settlement{token_of(event), Command::succeed, std::nullopt, outcome.reason,
                         cancels_dead(setting_.options, &route_, event.event_type)};
   switch (outcome.kind) {
     case Outcome::Kind::delivered:
       ++done.counts.delivered;
-      deaths_.delivered(event);
+      consecutive_dead_.delivered(event);
       break;
     case Outcome::Kind::retry: {
       ++done.counts.retried;
@@ -202,7 +209,7 @@ void Judge::add_settlement(const Attempted& attempted, const Event& event, const
   }
   const bool dies = is_failure(settlement.command) && !settlement.next_retry_time;
   if (dies)
-    if (const std::string run = deaths_.died(event, outcome); !run.empty())
+    if (const std::string run = consecutive_dead_.died(event, outcome); !run.empty())
       log(LogLevel::warning, route_.name + ": " + run + (route_.advice.empty() ? "" : "; " + route_.advice));
   if (is_failure(settlement.command)) {
     settlement.route = route_.name;
@@ -212,29 +219,29 @@ void Judge::add_settlement(const Attempted& attempted, const Event& event, const
   if (dies) done.origins.back().event_no = event.event_no;
 }
 
-std::int32_t Judge::attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const {
+std::int32_t Judge::attempts_for(const AttemptContext& attempted, const Event& event, const Outcome& outcome) const {
   if (!setting_.options.waits_while_failing) return 1;
   const LockedGate gate(*route_.gate, &route_.retry);
-  const FlowControl& flow = gate.flow().judge_of(event, outcome);
+  const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
   const bool is_failing = flow.is_failing() || gate.whole().is_failing();
   return flow.attempts_for(event, outcome, attempted.may_wait && is_failing, gate.settings());
 }
 
-void Judge::settle_unsent_or_refused(const Attempted& attempted, const Event& event, const Outcome& outcome,
+void Judge::settle_unsent_or_refused(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                                      Outcomes& done) {
-  if (may_concern_event(outcome)) {
+  if (is_ambiguous_failure(outcome)) {
     ++done.counts.released;
     return settle_without_attempt(attempted, event, outcome, done);
   }
   done.release(event);
-  if (const auto pause = pause_in_store(*route_.gate, attempted.limits, event, outcome))
+  if (const auto pause = delay_of_released_event(*route_.gate, attempted.limits, event, outcome))
     done.settlements.back().next_retry_time = attempted.now + *pause;
 }
 
 // The event gets a new due time, which puts it behind the other events, so that the next probe is a different one. If
 // possible it is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold
 // back during an outage and release after the first delivery, without another write to its row.
-void Judge::settle_without_attempt(const Attempted& attempted, const Event& event, const Outcome& outcome,
+void Judge::settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                                    Outcomes& done) {
   Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
   if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
@@ -242,8 +249,8 @@ void Judge::settle_without_attempt(const Attempted& attempted, const Event& even
   unsigned repeats = 0;
   {
     const LockedGate gate(*route_.gate, &route_.retry);
-    const FlowControl& flow = gate.flow().judge_of(event, outcome);
-    std::optional<Duration> wait = flow.wait_of(event, outcome, gate.settings());
+    const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
+    std::optional<Duration> wait = flow.delay_without_attempt(event, outcome, gate.settings());
     repeats = outcome.never_counts ? flow.repeated_refusals_of(event) : 0;
     if (is_held_by_gate && setting_.holds_retries && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};

@@ -72,7 +72,7 @@ class Judge {
   void judge(EndedEvents& ended, Timestamp zero, Outcomes& done);
 
  private:
-  struct Attempted {
+  struct AttemptContext {
     Timestamp now;
     Duration took;
     const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
@@ -80,14 +80,17 @@ class Judge {
   };
 
   /// Adds the settlement for one event to `done`.
-  void add_settlement(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  void add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
   [[nodiscard]] Gate::Report report(EndedEvents& ended, Timestamp now) const;
-  [[nodiscard]] std::int32_t attempts_for(const Attempted& attempted, const Event& event, const Outcome& outcome) const;
+  [[nodiscard]] std::int32_t attempts_for(const AttemptContext& attempted, const Event& event,
+                                          const Outcome& outcome) const;
   /// Settles an event whose outcome is `unavailable` or `not_attempted`.
-  void settle_unsent_or_refused(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  void settle_unsent_or_refused(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
+                                Outcomes& done);
   /// Settles an event that has failed without losing an attempt, as after a 429.
-  void settle_without_attempt(const Attempted& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
-  void measure(const EndedEvents& ended, Timestamp zero) const;
+  void settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
+                              Outcomes& done);
+  void report_metrics(const EndedEvents& ended, Timestamp zero) const;
   void log_report(const Gate::Report& report, Timestamp now);
   void log(LogLevel level, const std::string& line) const;
 
@@ -95,8 +98,8 @@ class Judge {
   std::size_t route_index_;
   Setting setting_;
   Probing probing_;
-  std::optional<Timestamp> warned_at_;  ///< When the log last warned of an outage.
-  ConsecutiveDeadLetters deaths_;
+  std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.
+  ConsecutiveDeadLetters consecutive_dead_;
 };
 
 }  // namespace waybill

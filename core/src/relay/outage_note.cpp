@@ -1,3 +1,7 @@
+// Reads and writes the metadata entry ("note") in which the relays of a store record each destination's outage and its
+// run of failures since the last delivery. It also appends the events that announce a destination's pause and
+// resumption.
+
 #include "relay/outage_note.hpp"
 
 #include <algorithm>
@@ -22,7 +26,7 @@ void put_outage_time(JsonLine& line, std::string_view key, std::optional<Timesta
   if (time) line.text(key, format_time(*time));
 }
 
-std::string run_text(const std::string& key, const UnitRun& one) {
+std::string run_text(const std::string& key, const EndpointFailureRun& one) {
   JsonLine line = outage_line();
   line.text("key", key);
   line.text("condition", one.run.is_failing ? "failing" : "suspect");
@@ -36,7 +40,7 @@ std::string run_text(const std::string& key, const UnitRun& one) {
   return std::move(line).finish();
 }
 
-void read_run_member(std::string_view key, const std::string& value, UnitRun& one) {
+void read_run_member(std::string_view key, const std::string& value, EndpointFailureRun& one) {
   if (key == "condition") one.run.is_failing = value == "failing";
   if (key == "first") one.run.since = parse_time(value).value_or(Timestamp{});
   if (key == "joined") one.run.joined = parse_time(value).value_or(Timestamp{});
@@ -52,9 +56,9 @@ void read_run_member(std::string_view key, const std::string& value, UnitRun& on
   read_field("routing_key", one.unit.fields.routing_key, one.unit.endpoint.routing_key);
 }
 
-std::string outages_text(const NotedOutages& outages) {
+std::string outages_text(const StoredOutages& outages) {
   std::string text;
-  for (const NotedOutage& one : outages) {
+  for (const StoredOutage& one : outages) {
     if (one.failures) {
       text.append(run_text(one.key, *one.failures)) += '\n';
       continue;
@@ -75,11 +79,11 @@ std::string outages_text(const NotedOutages& outages) {
 }
 
 // Another version, or a person, may have written it: what can't be read counts as not there.
-NotedOutages outages_in(std::string_view text) {
+StoredOutages parse_outages(std::string_view text) {
   constexpr std::size_t kMostMembers = 100;
-  NotedOutages outages;
+  StoredOutages outages;
   for (std::size_t end = 0; (end = text.find('\n')) != std::string_view::npos; text.remove_prefix(end + 1)) {
-    NotedOutage one;
+    StoredOutage one;
     for (const auto& [key, literal] : json_fields(text.substr(0, end), kMostMembers)) {
       const std::string value = literal.starts_with('"') ? json_unquote(literal) : std::string{};
       if (key == "key") one.key = value;
@@ -102,12 +106,12 @@ NotedOutages outages_in(std::string_view text) {
 }
 
 /// The numbers of both events of an outage begin with this text.
-std::string outage_number(const Outage& outage) {
+std::string outage_event_no_prefix(const Outage& outage) {
   return "waybill-" + std::to_string(Partitions::hash_of(outage.key)) + "-" +
          std::to_string(outage.paused.value_or(outage.since).time_since_epoch().count());
 }
 
-NewEvent outage_event(const NotedOutage& outage, bool is_end) {
+NewEvent outage_event(const StoredOutage& outage, bool is_end) {
   const std::size_t colon = outage.key.find(':');
   JsonLine payload = outage_line();
   payload.text("kind", std::string_view(outage.key).substr(0, colon));
@@ -123,8 +127,8 @@ NewEvent outage_event(const NotedOutage& outage, bool is_end) {
   const std::string type(is_end ? kResumedEventType : kPausedEventType);
   // Two long keys with one start share an aggregate, which only orders their events together.
   const OrderingKey about{"waybill.destination", utf8::clip(outage.key, kLongestAggregateId)};
-  NewEvent event =
-      new_event(outage_number(outage) + (is_end ? "-resumed" : "-paused"), about, type, std::move(payload).finish());
+  NewEvent event = new_event(outage_event_no_prefix(outage) + (is_end ? "-resumed" : "-paused"), about, type,
+                             std::move(payload).finish());
   event.topic = type;
   return event;
 }
@@ -140,13 +144,13 @@ void append_outage_event(IEventRepository& store, const NewEvent& event, const L
   }
 }
 
-void erase_outage(NotedOutages& outages, const NotedOutage* one) {
+void erase_outage(StoredOutages& outages, const StoredOutage* one) {
   outages.erase(outages.begin() + (one - outages.data()));
 }
 
-void mark_as_announced(NotedOutages& noted, const NotedOutages& announced) {
-  for (const NotedOutage& one : announced) {
-    const auto same = std::find_if(noted.begin(), noted.end(), [&](const NotedOutage& other) {
+void mark_as_announced(StoredOutages& noted, const StoredOutages& announced) {
+  for (const StoredOutage& one : announced) {
+    const auto same = std::find_if(noted.begin(), noted.end(), [&](const StoredOutage& other) {
       return other.paused == one.paused && other.key == one.key;
     });
     if (same == noted.end()) continue;
@@ -157,24 +161,24 @@ void mark_as_announced(NotedOutages& noted, const NotedOutages& announced) {
 
 }  // namespace
 
-NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOutages&)>& edit) {
-  NotedOutages after;
+StoredOutages edit_outages(IEventQueries& store, const std::function<void(StoredOutages&)>& edit) {
+  StoredOutages after;
   edit_note(store, notes::kOutages, [&](std::string& text) {
-    const NotedOutages before = outages_in(text);
+    const StoredOutages before = parse_outages(text);
     edit(after = before);
     if (after != before) text = outages_text(after);
   });
   return after;
 }
 
-NotedOutage* current_outage(NotedOutages& outages, const std::string& key) {
-  for (NotedOutage& one : outages)
+StoredOutage* current_outage(StoredOutages& outages, const std::string& key) {
+  for (StoredOutage& one : outages)
     if (!one.ended && one.key == key) return &one;
   return nullptr;
 }
 
-bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, std::string_view by) {
-  NotedOutage* outage = current_outage(outages, key);
+bool end_outage(StoredOutages& outages, const std::string& key, Timestamp now, std::string_view by) {
+  StoredOutage* outage = current_outage(outages, key);
   if (outage == nullptr) return false;
   if (!outage->paused) {
     erase_outage(outages, outage);
@@ -184,7 +188,7 @@ bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, st
   outage->ended_by = utf8::for_message(by);
   // While the store takes no event, a destination that comes and goes must not make the note grow for ever.
   constexpr std::ptrdiff_t kMostUnannounced = 100;
-  if (std::count_if(outages.begin(), outages.end(), [&](const NotedOutage& one) { return one.key == key; }) >
+  if (std::count_if(outages.begin(), outages.end(), [&](const StoredOutage& one) { return one.key == key; }) >
       kMostUnannounced)
     erase_outage(outages, outage);
   return true;
@@ -198,17 +202,17 @@ void FailureRun::merge(const FailureRun& other) noexcept {
     std::tie(joined, hours, hour_began) = theirs;
 }
 
-UnitRuns noted_runs(const NotedOutages& outages, const std::string& key) {
-  UnitRuns runs;
-  for (const NotedOutage& one : outages)
+EndpointFailureRuns stored_failure_runs(const StoredOutages& outages, const std::string& key) {
+  EndpointFailureRuns runs;
+  for (const StoredOutage& one : outages)
     if (one.failures && one.key == kRunPrefix + key) runs.push_back(*one.failures);
   return runs;
 }
 
-void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRuns& runs) {
-  if (noted_runs(outages, key) == runs) return;
-  std::erase_if(outages, [&](const NotedOutage& one) { return one.key == kRunPrefix + key; });
-  for (const UnitRun& run : runs) outages.emplace_back(NotedOutage{{kRunPrefix + key}}).failures = run;
+void set_stored_failure_runs(StoredOutages& outages, const std::string& key, const EndpointFailureRuns& runs) {
+  if (stored_failure_runs(outages, key) == runs) return;
+  std::erase_if(outages, [&](const StoredOutage& one) { return one.key == kRunPrefix + key; });
+  for (const EndpointFailureRun& run : runs) outages.emplace_back(StoredOutage{{kRunPrefix + key}}).failures = run;
 }
 
 bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit, bool counts_dead) {
@@ -229,11 +233,11 @@ bool has_failed_events(IEventQueries& store, const RoutePattern& route, const Fa
   return counts_dead && may_have(store.query(dead, {kSample, true, std::nullopt, false}));
 }
 
-void announce_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log) {
-  NotedOutages announced;
+void announce_outages(IEventRepository& store, StoredOutages& outages, const LogSink& log) {
+  StoredOutages announced;
   std::exception_ptr failure;
   try {
-    for (const NotedOutage& one : outages) {
+    for (const StoredOutage& one : outages) {
       if (!one.needs_announcement()) continue;
       if (!one.is_pause_announced) append_outage_event(store, outage_event(one, false), log);
       announced.emplace_back(one).ended.reset();  // Its end is not announced yet.
@@ -246,13 +250,13 @@ void announce_outages(IEventRepository& store, NotedOutages& outages, const LogS
   // The announcements are recorded even after a failure. Once such an event is delivered and purged, appending it again
   // would no longer be rejected as a duplicate.
   if (!announced.empty())
-    outages = edit_outages(store, [&](NotedOutages& noted) { mark_as_announced(noted, announced); });
+    outages = edit_outages(store, [&](StoredOutages& noted) { mark_as_announced(noted, announced); });
   if (failure) std::rethrow_exception(failure);
 }
 
 std::vector<Outage> paused_destinations(IEventQueries& store) {
   std::vector<Outage> paused;
-  for (const NotedOutage& one : outages_in(store.note(notes::kOutages).value_or("")))
+  for (const StoredOutage& one : parse_outages(store.note(notes::kOutages).value_or("")))
     if (one.paused && !one.ended) paused.push_back(static_cast<const Outage&>(one));
   return paused;
 }
@@ -260,8 +264,8 @@ std::vector<Outage> paused_destinations(IEventQueries& store) {
 bool resume_destination(IEventRepository& store, const std::string& key, std::string_view by) {
   const Timestamp now = store.now();
   bool was_paused = false;
-  NotedOutages outages = edit_outages(
-      store, [&](NotedOutages& noted) { was_paused = end_outage(noted, key, now, by.empty() ? "unknown" : by); });
+  StoredOutages outages = edit_outages(
+      store, [&](StoredOutages& noted) { was_paused = end_outage(noted, key, now, by.empty() ? "unknown" : by); });
   try {
     if (was_paused) announce_outages(store, outages, {});
   } catch (const StorageError&) {
@@ -271,9 +275,9 @@ bool resume_destination(IEventRepository& store, const std::string& key, std::st
 }
 
 void forget_destination(IEventQueries& store, const std::string& key) {
-  (void)edit_outages(store, [&](NotedOutages& noted) {
-    if (const NotedOutage* outage = current_outage(noted, key)) erase_outage(noted, outage);
-    set_noted_runs(noted, key, {});
+  (void)edit_outages(store, [&](StoredOutages& noted) {
+    if (const StoredOutage* outage = current_outage(noted, key)) erase_outage(noted, outage);
+    set_stored_failure_runs(noted, key, {});
   });
 }
 

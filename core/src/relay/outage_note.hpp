@@ -14,39 +14,39 @@
 namespace waybill {
 
 /// The run of failures of one endpoint, or of a whole destination.
-struct UnitRun {
+struct EndpointFailureRun {
   FailureUnit unit{};
   FailureRun run{};
-  bool operator==(const UnitRun&) const = default;
+  bool operator==(const EndpointFailureRun&) const = default;
 };
-using UnitRuns = std::vector<UnitRun>;
+using EndpointFailureRuns = std::vector<EndpointFailureRun>;
 
 /// One line of the metadata entry.
-struct NotedOutage : Outage {
+struct StoredOutage : Outage {
   bool is_pause_announced{false};    ///< The event that announces the pause has been appended.
   std::optional<Timestamp> ended{};  ///< An ended entry stays only until its event is appended.
   std::string ended_by{};            ///< The text is empty if a delivery ended the outage.
   /// If it is set, the entry is no outage but a run of failures. Its key has a prefix, so that relays of earlier
   /// releases take it for that of another destination.
-  std::optional<UnitRun> failures{};
+  std::optional<EndpointFailureRun> failures{};
 
   [[nodiscard]] bool needs_announcement() const noexcept { return paused && (!is_pause_announced || ended); }
-  bool operator==(const NotedOutage&) const = default;
+  bool operator==(const StoredOutage&) const = default;
 };
 
 /// The oldest outage comes first. For each key, at most one has not ended.
-using NotedOutages = std::vector<NotedOutage>;
+using StoredOutages = std::vector<StoredOutage>;
 
 /// Applies `edit`, again if another process was faster. Writes only if something changed, and returns the new content.
-NotedOutages edit_outages(IEventQueries& store, const std::function<void(NotedOutages&)>& edit);
+StoredOutages edit_outages(IEventQueries& store, const std::function<void(StoredOutages&)>& edit);
 
 /// Returns nullptr if the destination has no outage now.
-[[nodiscard]] NotedOutage* current_outage(NotedOutages& outages, const std::string& key);
+[[nodiscard]] StoredOutage* current_outage(StoredOutages& outages, const std::string& key);
 /// Ends the destination's current outage, if it has one. Returns whether the destination was paused.
-bool end_outage(NotedOutages& outages, const std::string& key, Timestamp now, std::string_view by);
+bool end_outage(StoredOutages& outages, const std::string& key, Timestamp now, std::string_view by);
 
-[[nodiscard]] UnitRuns noted_runs(const NotedOutages& outages, const std::string& key);
-void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRuns& runs);
+[[nodiscard]] EndpointFailureRuns stored_failure_runs(const StoredOutages& outages, const std::string& key);
+void set_stored_failure_runs(StoredOutages& outages, const std::string& key, const EndpointFailureRuns& runs);
 
 /// Implements OutageWatch::Destination::has_failed_events for a route. It reads only a sample of the events, and
 /// returns true if the sample is too small to tell.
@@ -55,6 +55,6 @@ void set_noted_runs(NotedOutages& outages, const std::string& key, const UnitRun
 
 /// Appends the events that `outages` has not announced yet, and records that it did. An event that the table can never
 /// take is logged and given up. After a StorageError, the remaining events are left for the next call.
-void announce_outages(IEventRepository& store, NotedOutages& outages, const LogSink& log);
+void announce_outages(IEventRepository& store, StoredOutages& outages, const LogSink& log);
 
 }  // namespace waybill

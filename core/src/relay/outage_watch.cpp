@@ -15,54 +15,55 @@ namespace waybill {
 namespace {
 
 /// Keeps the metadata entry small. Each relay finds out about further endpoints by itself.
-constexpr std::size_t kMostNotedRuns = 20;
+constexpr std::size_t kMaxStoredFailureRuns = 20;
 
 /// Returns the gate's runs of failures that other relays should know of, in the store's time. `were_noted` selects
 /// either those that are already recorded in the store, or those that are not.
-UnitRuns lasting_runs(const LockedGate& gate, bool were_noted) {
-  UnitRuns runs;
+EndpointFailureRuns lasting_failure_runs(const LockedGate& gate, bool were_noted) {
+  EndpointFailureRuns runs;
   gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
-    if (flow.is_run_lasting() && flow.is_run_noted() == were_noted && runs.size() < kMostNotedRuns)
+    if (flow.is_run_lasting() && flow.is_run_stored() == were_noted && runs.size() < kMaxStoredFailureRuns)
       runs.push_back({unit, shifted(*flow.run(), -gate.settings().clock_offset)});
   });
   return runs;
 }
 
-auto is_of(const FailureUnit& unit) {
-  return [&unit](const UnitRun& one) { return one.unit == unit; };
+auto matches_failure_unit(const FailureUnit& unit) {
+  return [&unit](const EndpointFailureRun& one) { return one.unit == unit; };
 }
 
 /// Returns the runs to record, given the `noted` ones that the store has now. A recorded run is over once any relay has
 /// delivered since it began. A relay adds its own run only once, so another relay can end the run by removing it.
-UnitRuns runs_to_note(const Gate& shared, UnitRuns noted, Timestamp now) {
+EndpointFailureRuns failure_runs_to_store(const Gate& shared, EndpointFailureRuns noted, Timestamp now) {
   const LockedGate gate(shared);
-  std::erase_if(noted, [&](UnitRun& one) {
+  std::erase_if(noted, [&](EndpointFailureRun& one) {
     if (is_ahead(one.run.joined, now)) one.run = shifted(one.run, now - one.run.joined);
     const FlowControl* const own = gate.flow().open(one.unit);
     const Duration offset = gate.settings().clock_offset;
-    if (own == nullptr || own->has_outlived(shifted(one.run, offset))) return true;
+    if (own == nullptr || own->is_failure_run_over(shifted(one.run, offset))) return true;
     if (own->run()) one.run.merge(shifted(*own->run(), -offset));
     return false;
   });
-  for (UnitRun& one : lasting_runs(gate, false))
-    if (noted.size() < kMostNotedRuns && std::none_of(noted.begin(), noted.end(), is_of(one.unit)))
+  for (EndpointFailureRun& one : lasting_failure_runs(gate, false))
+    if (noted.size() < kMaxStoredFailureRuns &&
+        std::none_of(noted.begin(), noted.end(), matches_failure_unit(one.unit)))
       noted.push_back(std::move(one));
   return noted;
 }
 
 /// Makes the gate's runs agree with those `noted` in the store. Returns whether that has changed the gate.
-bool follow_runs(const Gate& shared, const UnitRuns& noted) {
+bool adopt_stored_failure_runs(const Gate& shared, const EndpointFailureRuns& noted) {
   LockedGate gate(shared);
   bool has_changed = false;
-  for (const UnitRun& own : lasting_runs(gate, true)) {
-    if (std::any_of(noted.begin(), noted.end(), is_of(own.unit))) continue;
+  for (const EndpointFailureRun& own : lasting_failure_runs(gate, true)) {
+    if (std::any_of(noted.begin(), noted.end(), matches_failure_unit(own.unit))) continue;
     gate.end_run(own.unit, std::nullopt);
     has_changed = true;
   }
-  for (const UnitRun& one : noted) {
+  for (const EndpointFailureRun& one : noted) {
     const FailureRun run = shifted(one.run, gate.settings().clock_offset);
     FlowControl* const own = gate.flow().open(one.unit);
-    if (own == nullptr || own->has_outlived(run)) continue;
+    if (own == nullptr || own->is_failure_run_over(run)) continue;
     has_changed = has_changed || own->run() != run;
     own->adopt(run);
   }
@@ -82,38 +83,38 @@ class OutageWatch::Impl {
   bool look(IEventRepository& store, Duration stopwatch, bool at_once);
   [[nodiscard]] std::optional<Duration> next_look() const {
     if (needs_check_) return next_check_at_;
-    return has_runs_ ? std::optional(next_runs_check_at_) : std::nullopt;
+    return has_failure_runs_ ? std::optional(next_runs_check_at_) : std::nullopt;
   }
   void expect_news() noexcept { needs_check_ = true; }
 
  private:
-  struct Watched : Destination {
+  struct WatchedDestination : Destination {
     Gate::Tally noted{};   ///< The note has been updated up to this tally.
     Gate::Tally latest{};  ///< The tally that the current check has read.
     bool has_outage{false};
     /// The start of the outage stays here for as long as the store refuses to record it.
-    std::optional<Timestamp> unnoted_since{};
-    UnitRuns runs{};  ///< The runs that the store had at the last check.
+    std::optional<Timestamp> unstored_outage_since{};
+    EndpointFailureRuns runs{};  ///< The runs that the store had at the last check.
 
     [[nodiscard]] bool has_delivered() const noexcept { return latest.successes != noted.successes; }
     [[nodiscard]] bool has_failed() const noexcept { return latest.is_failing && latest.failures != noted.failures; }
   };
 
   [[nodiscard]] bool is_due(Duration stopwatch);
-  void decide(NotedOutages& outages, Timestamp now);
-  static void count_failure(Watched& one, NotedOutages& outages, Timestamp now);
-  [[nodiscard]] bool set_gates(Timestamp now);
-  [[nodiscard]] bool end_empty_runs(IEventRepository& store, Timestamp now, Duration stopwatch);
+  void update_outages(StoredOutages& outages, Timestamp now);
+  static void count_failure(WatchedDestination& one, StoredOutages& outages, Timestamp now);
+  [[nodiscard]] bool apply_outages_to_gates(Timestamp now);
+  [[nodiscard]] bool end_runs_without_failed_events(IEventRepository& store, Timestamp now, Duration stopwatch);
   [[nodiscard]] Duration runs_check_interval(Timestamp now) const;
   void warn(const std::exception& error);
 
   LogSink log_;
-  std::vector<Watched> watched_;
-  NotedOutages outages_;          ///< The outages of the note, plus those that the store has refused to add to it.
+  std::vector<WatchedDestination> watched_;
+  StoredOutages outages_;         ///< The outages of the note, plus those that the store has refused to add to it.
   bool needs_check_{true};        ///< Another check is needed at `next_check_at_`, as at the start.
   bool has_store_failed_{false};  ///< The last check could not read or write the record.
   Duration next_check_at_{Duration::min()};
-  bool has_runs_{false};  ///< A gate has a run of failures, which another relay may end.
+  bool has_failure_runs_{false};  ///< A gate has a run of failures, which another relay may end.
   Duration next_runs_check_at_{
       Duration::min()};  ///< When the record is read again to see whether those runs have ended.
   Duration next_search_at_{Duration::min()};
@@ -121,17 +122,17 @@ class OutageWatch::Impl {
 };
 
 void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
-  std::unordered_map<const Gate*, const Watched*> before;
-  for (const Watched& one : watched_) before.emplace(one.gate.get(), &one);
-  std::vector<Watched> watched(destinations.size());
+  std::unordered_map<const Gate*, const WatchedDestination*> before;
+  for (const WatchedDestination& one : watched_) before.emplace(one.gate.get(), &one);
+  std::vector<WatchedDestination> watched(destinations.size());
   for (std::size_t at = 0; at < watched.size(); ++at) {
-    Watched& one = watched[at];
+    WatchedDestination& one = watched[at];
     static_cast<Destination&>(one) = std::move(destinations[at]);
     const auto known = before.find(one.gate.get());
     // Whatever a gate saw before it was watched here has been recorded by another watch.
     one.noted = known != before.end() ? known->second->noted : one.gate->tally();
     if (known == before.end()) continue;
-    one.unnoted_since = known->second->unnoted_since;
+    one.unstored_outage_since = known->second->unstored_outage_since;
     one.runs = known->second->runs;
   }
   watched_ = std::move(watched);
@@ -141,15 +142,16 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
 
 bool OutageWatch::Impl::is_due(Duration stopwatch) {
   bool is_urgent = false;
-  has_runs_ = false;
-  for (Watched& one : watched_) {
+  has_failure_runs_ = false;
+  for (WatchedDestination& one : watched_) {
     one.latest = one.gate->tally();
     needs_check_ = needs_check_ || one.has_delivered() || one.has_failed();
     if (const LockedGate gate(*one.gate); gate.settings().probing.while_failing) {
       gate.flow().for_each(
-          [this](const FailureUnit&, const FlowControl& flow) { has_runs_ = has_runs_ || flow.run(); });
-      const UnitRuns noted = lasting_runs(gate, true);
-      needs_check_ = needs_check_ || (noted.size() < kMostNotedRuns && !lasting_runs(gate, false).empty()) ||
+          [this](const FailureUnit&, const FlowControl& flow) { has_failure_runs_ = has_failure_runs_ || flow.run(); });
+      const EndpointFailureRuns noted = lasting_failure_runs(gate, true);
+      needs_check_ = needs_check_ ||
+                     (noted.size() < kMaxStoredFailureRuns && !lasting_failure_runs(gate, false).empty()) ||
                      !std::is_permutation(noted.begin(), noted.end(), one.runs.begin(), one.runs.end());
     }
     // Each further failure of a destination that answers quickly would cost a check, so only the first is urgent.
@@ -157,14 +159,14 @@ bool OutageWatch::Impl::is_due(Duration stopwatch) {
     is_urgent = is_urgent || begins || (one.has_outage && one.has_delivered());
   }
   return (is_urgent && !has_store_failed_) || (needs_check_ && stopwatch >= next_check_at_) ||
-         (has_runs_ && stopwatch >= next_runs_check_at_);
+         (has_failure_runs_ && stopwatch >= next_runs_check_at_);
 }
 
-void OutageWatch::Impl::count_failure(Watched& one, NotedOutages& outages, Timestamp now) {
+void OutageWatch::Impl::count_failure(WatchedDestination& one, StoredOutages& outages, Timestamp now) {
   constexpr std::size_t kLongestError = 200;
-  NotedOutage* outage = current_outage(outages, one.key);
+  StoredOutage* outage = current_outage(outages, one.key);
   if (outage == nullptr)
-    outage = &outages.emplace_back(NotedOutage{{one.key, one.name, one.unnoted_since.value_or(now)}});
+    outage = &outages.emplace_back(StoredOutage{{one.key, one.name, one.unstored_outage_since.value_or(now)}});
   if (outage->paused) return;
   // Nobody knows how long it has lasted under a clock that was set back since, or that was not set at all.
   if (is_ahead(outage->since, now) || (outage->since < kEarliestSetClock && now >= kEarliestSetClock))
@@ -177,22 +179,23 @@ void OutageWatch::Impl::count_failure(Watched& one, NotedOutages& outages, Times
   outage->error = utf8::for_message(one.gate->state().last_error, kLongestError);
 }
 
-void OutageWatch::Impl::decide(NotedOutages& outages, Timestamp now) {
-  for (Watched& one : watched_) {
+void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
+  for (WatchedDestination& one : watched_) {
     if (one.has_delivered()) (void)end_outage(outages, one.key, now, {});
     if (one.pause_after && one.has_failed()) count_failure(one, outages, now);
     if (one.gate->probing().while_failing)
-      set_noted_runs(outages, one.key, runs_to_note(*one.gate, noted_runs(outages, one.key), now));
+      set_stored_failure_runs(outages, one.key,
+                              failure_runs_to_store(*one.gate, stored_failure_runs(outages, one.key), now));
   }
 }
 
 // The events that have failed may have been cancelled, or delivered elsewhere. No probe would then ever end their run.
-bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, Duration stopwatch) {
+bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, Timestamp now, Duration stopwatch) {
   constexpr Pacing kSearchPacing{200, std::chrono::seconds{2}, std::chrono::minutes{10}};
   constexpr std::size_t kMostAsked = 20;
   if (stopwatch < next_search_at_) return false;
   bool has_ended = false;
-  for (const Watched& one : watched_) {
+  for (const WatchedDestination& one : watched_) {
     if (!one.has_failed_events || !one.gate->probing().while_failing) continue;
     std::vector<std::pair<FailureUnit, bool>> idle;
     Timestamp asked_at;
@@ -216,7 +219,7 @@ bool OutageWatch::Impl::end_empty_runs(IEventRepository& store, Timestamp now, D
 // The interval grows with the flow control's pauses, so that long trouble costs few reads of the store.
 Duration OutageWatch::Impl::runs_check_interval(Timestamp now) const {
   std::optional<Duration> shortest;
-  for (const Watched& one : watched_) {
+  for (const WatchedDestination& one : watched_) {
     const LockedGate gate(*one.gate);
     gate.flow().for_each([&](const FailureUnit&, const FlowControl& flow) {
       const Duration pause = flow.pause(now + gate.settings().clock_offset, gate.settings());
@@ -226,12 +229,12 @@ Duration OutageWatch::Impl::runs_check_interval(Timestamp now) const {
   return std::max<Duration>(shortest.value_or(Duration{0}) / 3, std::chrono::seconds{1});
 }
 
-bool OutageWatch::Impl::set_gates(Timestamp now) {
+bool OutageWatch::Impl::apply_outages_to_gates(Timestamp now) {
   bool has_opened = false;
-  for (Watched& one : watched_) {
-    const NotedOutage* outage = current_outage(outages_, one.key);
+  for (WatchedDestination& one : watched_) {
+    const StoredOutage* outage = current_outage(outages_, one.key);
     one.has_outage = outage != nullptr;
-    one.unnoted_since = has_store_failed_ && outage != nullptr ? std::optional(outage->since) : std::nullopt;
+    one.unstored_outage_since = has_store_failed_ && outage != nullptr ? std::optional(outage->since) : std::nullopt;
     const Duration interval = outage != nullptr && outage->paused ? outage->probe_interval : Duration{0};
     const bool is_paused = interval > Duration{0};
     needs_check_ = needs_check_ || is_paused;
@@ -249,50 +252,50 @@ bool OutageWatch::Impl::set_gates(Timestamp now) {
 
 // A database user who may not read the notes can deliver all the same, and needs no warning without the option.
 void OutageWatch::Impl::warn(const std::exception& error) {
-  const bool is_used =
-      std::any_of(watched_.begin(), watched_.end(), [](const Watched& one) { return one.pause_after.has_value(); });
+  const bool is_used = std::any_of(watched_.begin(), watched_.end(),
+                                   [](const WatchedDestination& one) { return one.pause_after.has_value(); });
   if (is_used && log_ && std::exchange(warning_, error.what()) != error.what())
     log_(LogLevel::warning, "an outage can't be noted or told yet, which is tried again: " + warning_);
 }
 
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
   // The end of a run waits for the store only if there is an outage to write about.
-  const auto has_run = [](const Watched& one) {
+  const auto has_run = [](const WatchedDestination& one) {
     const LockedGate gate(*one.gate);
-    return gate.settings().probing.while_failing && !lasting_runs(gate, false).empty();
+    return gate.settings().probing.while_failing && !lasting_failure_runs(gate, false).empty();
   };
   // The last check before the relay stops is forced only if there is an outage or a run of failures to write about.
   const bool is_last = at_once && (!outages_.empty() || std::any_of(watched_.begin(), watched_.end(), has_run));
   if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
-  const auto is_unannounced = [](const NotedOutage& one) { return one.needs_announcement(); };
+  const auto is_unannounced = [](const StoredOutage& one) { return one.needs_announcement(); };
   std::optional<Timestamp> now;
   bool has_announced = false;
   bool has_changed_gates = false;
   has_store_failed_ = true;
   try {
     now = store.now();
-    outages_ = edit_outages(store, [&](NotedOutages& outages) { decide(outages, *now); });
+    outages_ = edit_outages(store, [&](StoredOutages& outages) { update_outages(outages, *now); });
     has_store_failed_ = false;
-    for (Watched& one : watched_) {
+    for (WatchedDestination& one : watched_) {
       one.noted = one.latest;
       if (!one.gate->probing().while_failing) continue;
-      one.runs = noted_runs(outages_, one.key);
-      has_changed_gates = follow_runs(*one.gate, one.runs) || has_changed_gates;
+      one.runs = stored_failure_runs(outages_, one.key);
+      has_changed_gates = adopt_stored_failure_runs(*one.gate, one.runs) || has_changed_gates;
     }
     has_announced = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
     announce_outages(store, outages_, log_);
-    has_changed_gates = end_empty_runs(store, *now, stopwatch) || has_changed_gates;
+    has_changed_gates = end_runs_without_failed_events(store, *now, stopwatch) || has_changed_gates;
     warning_.clear();
   } catch (const std::exception& error) {
     warn(error);
     has_announced = false;
-    if (has_store_failed_ && now) decide(outages_, *now);
+    if (has_store_failed_ && now) update_outages(outages_, *now);
   }
   const bool has_work_left = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
   needs_check_ = has_work_left || has_changed_gates || (has_store_failed_ && !outages_.empty());
   next_check_at_ = stopwatch + std::chrono::seconds{1};
   next_runs_check_at_ = stopwatch + runs_check_interval(now.value_or(Timestamp{}));
-  return (now && set_gates(*now)) || has_announced || has_changed_gates;
+  return (now && apply_outages_to_gates(*now)) || has_announced || has_changed_gates;
 }
 
 OutageWatch::OutageWatch(std::vector<Destination> destinations, LogSink log)

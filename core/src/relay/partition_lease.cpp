@@ -26,7 +26,7 @@ Number cut_number(std::string_view& line) {
 }
 
 /// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.
-std::uint64_t balanced(std::uint64_t bits, std::uint64_t free, int share) {
+std::uint64_t adjusted_to_share(std::uint64_t bits, std::uint64_t free, int share) {
   while (std::popcount(bits) > share) bits &= bits - 1;
   for (; std::popcount(bits) < share && free != 0; free &= free - 1) bits |= free & ~(free - 1);
   return bits;
@@ -96,7 +96,7 @@ struct PartitionLease::Holdings {
   }
 
   /// Returns how many are left to an owner who only takes what nobody wants.
-  [[nodiscard]] int rest_for(const std::string& owner, std::size_t route) const {
+  [[nodiscard]] int unwanted_share_for(const std::string& owner, std::size_t route) const {
     std::uint64_t rest = ~std::uint64_t{0};
     for (const auto& [other, one] : by_owner)
       if (other != owner) rest &= one.of(route).wanted ? 0 : ~one.of(route).bits;
@@ -183,10 +183,10 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
     for (std::size_t route = 0; route < routes(); ++route) {
       const Demand demand = demands[route];
       const int due = demand.wanted       ? holdings.share_of(owner_, route)
-                      : demand.takes_rest ? holdings.rest_for(owner_, route)
+                      : demand.takes_rest ? holdings.unwanted_share_for(owner_, route)
                                           : 0;
       const std::uint64_t had = before.of(route).bits;
-      held[route] = balanced(had, ~holdings.taken(route), due);
+      held[route] = adjusted_to_share(had, ~holdings.taken(route), due);
       invariant((held[route] & ~had & holdings.taken(route)) == 0, "a relay takes only partitions that are free");
       invariant(std::popcount(held[route]) <= due, "a relay uses no more partitions than its share");
       held_[route] &= held[route] & had;  // Stop using partitions before others can see that they are free.

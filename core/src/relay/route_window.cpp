@@ -1,3 +1,7 @@
+// Manages the window of one route, which is its buffer of claimed events. It sizes claims to about a second's work,
+// runs the transport, and gives events that have waited too long back to the store. A "follower" is an event that waits
+// behind an earlier one of its aggregate.
+
 #include "relay/route_window.hpp"
 
 #include <algorithm>
@@ -19,34 +23,34 @@ constexpr Duration kSlowIsRemembered = std::chrono::seconds{5};
 
 /// Returns the time for a route's batch or delivery, given what is `left` of the relay's budget. Attempts begin in the
 /// first half of that, and the last of them may take the route's whole timeout.
-Duration budget_of(const Route& route, Duration left) {
+Duration delivery_budget_of(const Route& route, Duration left) {
   return route.budget ? std::min(left, *route.budget) : std::max(left, left / 2 + route.timeout);
 }
 
 }  // namespace
 
 bool is_delivery_paused() {
-  const Delivering* now = Delivering::current;
-  return now != nullptr && (now->stop.begins_nothing || now->stop.is_held() || now->gate.is_paused());
+  const DeliveryScope* now = DeliveryScope::current;
+  return now != nullptr && (now->stop.forbids_new_deliveries || now->stop.is_held() || now->gate.is_paused());
 }
 
-bool is_delivery_interrupted() { return Delivering::current != nullptr && Delivering::current->stop.interrupts; }
+bool is_delivery_interrupted() { return DeliveryScope::current != nullptr && DeliveryScope::current->stop.interrupts; }
 
 RouteWindow::RouteWindow(Route& route, Setting setting)
     : route_(route),
       setting_(std::move(setting)),
       throttle_(route),
       window_(setting_.stopwatch, &throttle_),
-      batches_(route, window_, setting_.log) {}
+      batch_sender_(route, window_, setting_.log) {}
 
 void RouteWindow::find_sender() {
   ISender* const sender = setting_.uses_sender && !has_own_sender() ? route_.transport->window_sender() : nullptr;
   if (sender == nullptr) return;
   slots_ = std::max<std::size_t>(sender->slots(), 1);
-  shared_by_ = sender->shared_by();
+  endpoint_fields_ = sender->shared_by();
   overlaps_claims_ = sender->overlaps_claims();
-  LockedGate(*route_.gate).flow().set_fields(shared_by_);
-  throttle_.set_timeout(std::min(sender->timeout(), budget_of(route_, setting_.options.delivery_budget)));
+  LockedGate(*route_.gate).flow().set_fields(endpoint_fields_);
+  throttle_.set_timeout(std::min(sender->timeout(), delivery_budget_of(route_, setting_.options.delivery_budget)));
   window_.set_slots(slots_);
   sender_ = sender;
 }
@@ -67,7 +71,7 @@ WindowLimits RouteWindow::limits(const WindowLoad& load) {
   {
     const LockedGate gate(*route_.gate);
     limits.concurrency = gate.whole().concurrency();
-    limits.begins = gate.whole().begins_within(limits.ahead);
+    limits.begins = gate.whole().starts_allowed_within(limits.ahead);
   }
   if (has_own_sender())
     limits.slots = slots_;
@@ -81,12 +85,12 @@ RouteWindow::Room RouteWindow::room() {
   WindowLoad load = window_.load();
   const WindowLimits most = limits(load);
   const std::size_t bytes = setting_.options.claim.max_bytes;
-  if (quiet_until_ && load.held() > 0 && window_.time() < *quiet_until_) return {};
-  quiet_until_.reset();
+  if (no_claims_until_ && load.held() > 0 && window_.time() < *no_claims_until_) return {};
+  no_claims_until_.reset();
   // Events that were given back after waiting too long are left to other relays, and not claimed in advance again.
   if (gave_back_at_ >= load.last_begin) load.work_ahead = 0;
   // Large events that hang get room of their own, or they would keep all others out.
-  const std::size_t used = load.bytes - std::min(load.bytes_of_late, bytes);
+  const std::size_t used = load.bytes - std::min(load.bytes_of_overdue_claims, bytes);
   const std::size_t all_bytes = setting_.options.overlap ? 2 * bytes : bytes;
   if (used >= all_bytes) return {};
   return {std::min({events_wanted(load, most), most.most - std::min(most.most, load.held()), most.batch}),
@@ -97,7 +101,8 @@ Gate::Pass RouteWindow::admit(std::size_t most, Timestamp now) {
   const WindowLoad load = window_.load();
   const WindowLimits limit = limits(load);
   WindowUse use{limit.slots * limit.per_slot, load.retries, limit.ahead};
-  if (const std::size_t half = std::min(limit.slots, limit.most) / 2; half > 1 && shared_by_.any()) use.share = half;
+  if (const std::size_t half = std::min(limit.slots, limit.most) / 2; half > 1 && endpoint_fields_.any())
+    use.share = half;
   EndpointFields fields;
   if (const LockedGate gate(*route_.gate); use.share != 0 || gate.flow().has_trouble_at_endpoints())
     fields = gate.flow().fields();
@@ -123,12 +128,12 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   const bool may_wait = options.waits_while_failing && route_.gate->state().failing_since;
   active_at_ = window_.time();
   throttle_.set_zero(LockedGate(*route_.gate).follow_store(now) - active_at_);
-  store_zero_ = now - active_at_;
+  store_time_at_stopwatch_zero_ = now - active_at_;
   // An event that waits is not dead, whatever its attempts, so no later one may pass it.
   ClaimTerms terms{
       .ordering = options.claim.ordering,
       .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
-      .budget = budget_of(route_, has_own_sender() ? options.delivery_budget : left),
+      .budget = delivery_budget_of(route_, has_own_sender() ? options.delivery_budget : left),
       .begin_until = active_at_ + std::min(kLongestWait, left),
       .pass = std::make_shared<Gate::Pass>(std::move(pass)),
       .ignores_other_claims = options.claim.ordering == Ordering::none && has_own_sender() && overlaps_claims_,
@@ -140,12 +145,12 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   return false;
 }
 
-bool RouteWindow::clear_for_suspect() {
+bool RouteWindow::make_room_for_crash_suspect() {
   const WindowLoad load = window_.load();
   if (load.held() == 0 || (load.held() == load.under_way && window_.time() >= load.last_begin + kLongestWait))
     return true;
   window_.give_back();
-  quiet_until_ = load.last_begin + kLongestWait;
+  no_claims_until_ = load.last_begin + kLongestWait;
   return false;
 }
 
@@ -164,7 +169,7 @@ bool RouteWindow::tend() {
   report_hanging(load, now);
   if (load.held() > 0) active_at_ = now;
   const bool was_slow = is_slow_;
-  is_slow_ = now >= time_of_standstill(load).value_or(Duration::max()) ||
+  is_slow_ = now >= time_when_busy_slots_count_as_slow(load).value_or(Duration::max()) ||
              (now - active_at_ < kSlowIsRemembered && window_.is_slower_than(kSlowDelivery / (was_slow ? 2 : 1)));
   if (was_slow || is_slow_) gate.set_slow(is_slow_);  // Other workers may share the gate.
   return has_slow_events || (is_slow_ && !was_slow);
@@ -176,25 +181,26 @@ void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
   const RelayOptions& options = setting_.options;
   const Duration limit = options.claim.lease + route_.timeout;
   std::optional<PausedEndpoint> found;
-  if (load.bytes_of_late > 0)
+  if (load.bytes_of_overdue_claims > 0)
     window_.for_each_open([&](const Event& event, Duration age) {
       if (age < limit || found) return;
-      found = {Endpoint::of({.event_type = true}, event).name({.event_type = true}), store_zero_ + now - age,
-               store_zero_ + now,
+      found = {Endpoint::of({.event_type = true}, event).name({.event_type = true}),
+               store_time_at_stopwatch_zero_ + now - age, store_time_at_stopwatch_zero_ + now,
                "the delivery of " + utf8::for_message(event.event_no) + " has not returned within " +
                    format_duration(limit) + ", and holds up its worker"};
     });
-  if (!found) return hanging_.reset();
-  if (hanging_ && hanging_->error == found->error) return;
-  hanging_ = std::make_shared<const PausedEndpoint>(std::move(*found));
-  LockedGate(*route_.gate).show_hanging(hanging_);
+  if (!found) return hanging_delivery_.reset();
+  if (hanging_delivery_ && hanging_delivery_->error == found->error) return;
+  hanging_delivery_ = std::make_shared<const PausedEndpoint>(std::move(*found));
+  LockedGate(*route_.gate).show_hanging(hanging_delivery_);
   if (setting_.log)
-    setting_.log(LogLevel::warning, route_.name + " hangs for " + hanging_->name + ": " + hanging_->error);
+    setting_.log(LogLevel::warning,
+                 route_.name + " hangs for " + hanging_delivery_->name + ": " + hanging_delivery_->error);
 }
 
 // The average of Pace takes seconds to forget quick deliveries. Other relays would wait for the partitions meanwhile,
 // so a window whose slots all hang counts as slow without it.
-std::optional<Duration> RouteWindow::time_of_standstill(const WindowLoad& load) const {
+std::optional<Duration> RouteWindow::time_when_busy_slots_count_as_slow(const WindowLoad& load) const {
   if (load.under_way < (has_own_sender() ? slots_ : 1)) return std::nullopt;
   return load.last_begin + kLongestWait;
 }
@@ -217,9 +223,9 @@ bool RouteWindow::has_due_outcomes() {
 std::optional<Duration> RouteWindow::next_step() {
   const WindowLoad load = window_.load();
   std::optional<Duration> first;
-  for (const auto& due : {window_.plan_record(), window_.next_late(), time_to_free_followers(load),
-                          is_slow_ ? std::nullopt : time_of_standstill(load),
-                          load.held() > 0 && quiet_until_ > window_.time() ? quiet_until_ : std::nullopt})
+  for (const auto& due : {window_.announce_record_time(), window_.next_give_back_time(), time_to_free_followers(load),
+                          is_slow_ ? std::nullopt : time_when_busy_slots_count_as_slow(load),
+                          load.held() > 0 && no_claims_until_ > window_.time() ? no_claims_until_ : std::nullopt})
     if (due) first = std::min(*due, first.value_or(*due));
   return first;
 }
@@ -227,7 +233,7 @@ std::optional<Duration> RouteWindow::next_step() {
 Window::Turn RouteWindow::deliver(Duration wait) {
   find_sender();
   ISender* const sender = sender_;
-  const Delivering delivering(setting_.stop, *route_.gate);
+  const DeliveryScope delivering(setting_.stop, *route_.gate);
   try {
     if (is_delivery_paused()) window_.give_back();
     sender->advance(window_, window_.await_paced_start(wait));

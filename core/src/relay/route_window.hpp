@@ -48,7 +48,7 @@ class RouteWindow {
   /// Returns whether an event that may crash the relay (see is_suspect()) can begin now without endangering others. If
   /// not, the window gives back its waiting events, and takes no more until its deliveries have ended or have run for
   /// kLongestWait.
-  [[nodiscard]] bool clear_for_suspect();
+  [[nodiscard]] bool make_room_for_crash_suspect();
 
   /// Call it in each step. It gives back events that have waited too long, reports a delivery that hangs, and tells the
   /// gate whether deliveries are slow. Returns true if events have just passed kLongestWait while under way, or
@@ -68,28 +68,28 @@ class RouteWindow {
   /// If followers fill the window while slots are idle, returns when they should go back to the store.
   [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load);
   void report_hanging(const WindowLoad& load, Duration now);
-  [[nodiscard]] bool has_own_sender() const noexcept { return sender_ != &batches_; }
+  [[nodiscard]] bool has_own_sender() const noexcept { return sender_ != &batch_sender_; }
   /// If all slots are busy, returns the time from which deliveries count as slow unless a slot becomes free.
-  [[nodiscard]] std::optional<Duration> time_of_standstill(const WindowLoad& load) const;
+  [[nodiscard]] std::optional<Duration> time_when_busy_slots_count_as_slow(const WindowLoad& load) const;
 
   Route& route_;
   Setting setting_;
   Throttle throttle_;
   Window window_;
-  BatchSender batches_;
-  std::atomic<ISender*> sender_{&batches_};
+  BatchSender batch_sender_;
+  std::atomic<ISender*> sender_{&batch_sender_};
   // These three are set before `sender_`, and read after it.
   std::size_t slots_{1};
-  EndpointFields shared_by_;
+  EndpointFields endpoint_fields_;
   bool overlaps_claims_{false};
   bool expects_more_{true};
   bool is_slow_{false};
   Duration active_at_{0};
-  Timestamp store_zero_{};                         ///< The store's time when the stopwatch showed 0.
-  std::shared_ptr<const PausedEndpoint> hanging_;  ///< The delivery that the gate currently shows as hanging.
+  Timestamp store_time_at_stopwatch_zero_{};                ///< The store's time when the stopwatch showed 0.
+  std::shared_ptr<const PausedEndpoint> hanging_delivery_;  ///< The delivery that the gate currently shows as hanging.
   std::optional<Duration> gave_back_at_;
   std::optional<Duration> followers_freed_for_;  ///< WindowLoad::last_begin when they were last given back.
-  std::optional<Duration> quiet_until_;          ///< Set by clear_for_suspect(): nothing is claimed until then.
+  std::optional<Duration> no_claims_until_;  ///< Set by make_room_for_crash_suspect(): nothing is claimed until then.
 };
 
 }  // namespace waybill

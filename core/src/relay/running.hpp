@@ -14,7 +14,7 @@ namespace waybill {
 inline constexpr Duration kLongestLockedPause = std::chrono::milliseconds{500};
 
 /// Nothing announces that RelayOptions::may_deliver has become true, so it is asked again after this time.
-inline constexpr Duration kAskToDeliverEvery = std::chrono::milliseconds{100};
+inline constexpr Duration kMayDeliverPollInterval = std::chrono::milliseconds{100};
 
 /// An event that has not begun so long after its claim goes back to the store.
 inline constexpr Duration kLongestWait = std::chrono::seconds{2};

@@ -1,4 +1,5 @@
 #pragma once
+// Carries a request to stop or hold deliveries from a relay to the transports that it is running.
 
 #include <atomic>
 #include <functional>
@@ -10,9 +11,9 @@ namespace waybill {
 
 /// Says whether a relay has been asked to stop, or to hold its deliveries. Thread-safe.
 struct StopRequest {
-  std::atomic<bool> begins_nothing{false};  ///< No further delivery may begin.
-  std::atomic<bool> interrupts{false};      ///< Deliveries under way should be aborted too.
-  std::function<bool()> may_deliver;        ///< See RelayOptions. It is set before the first delivery.
+  std::atomic<bool> forbids_new_deliveries{false};  ///< No further delivery may begin.
+  std::atomic<bool> interrupts{false};              ///< Deliveries under way should be aborted too.
+  std::function<bool()> may_deliver;                ///< See RelayOptions. It is set before the first delivery.
 
   [[nodiscard]] bool is_held() const { return may_deliver && !may_deliver(); }
 };
@@ -20,20 +21,20 @@ struct StopRequest {
 /// While an object of this class lives, is_delivery_paused() and is_delivery_interrupted() answer from it on the thread
 /// that created it. A thread-local is used in place of an argument, because the answer has to reach transports that are
 /// wrapped by other transports, including those that users have written.
-class Delivering {
+class DeliveryScope {
  public:
-  Delivering(const StopRequest& request, const Gate& ended_by)
+  DeliveryScope(const StopRequest& request, const Gate& ended_by)
       : stop(request), gate(ended_by), outer_(std::exchange(current, this)) {}
-  ~Delivering() { current = outer_; }
-  Delivering(const Delivering&) = delete;
-  Delivering& operator=(const Delivering&) = delete;
+  ~DeliveryScope() { current = outer_; }
+  DeliveryScope(const DeliveryScope&) = delete;
+  DeliveryScope& operator=(const DeliveryScope&) = delete;
 
-  static inline thread_local const Delivering* current = nullptr;
+  static inline thread_local const DeliveryScope* current = nullptr;
   const StopRequest& stop;
   const Gate& gate;  ///< While this gate is paused, no further event may begin.
 
  private:
-  const Delivering* outer_;
+  const DeliveryScope* outer_;
 };
 
 }  // namespace waybill

@@ -1,3 +1,6 @@
+// Asks the route's flow control before each single delivery whether it may begin, and reports each outcome to it at
+// once. So a pause or a lower rate also applies to events that are already claimed.
+
 #include "relay/throttle.hpp"
 
 #include "relay/gate_state.hpp"
@@ -8,7 +11,7 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
                                  Ticket& ticket) {
   constexpr std::size_t kMostCounted = 1000;
   LockedGate gate(*route_.gate, &route_.retry, timeout_);
-  const Moment moment = gate.tick(zero_.load() + now);
+  const Moment moment = gate.tick(time_at_stopwatch_zero_.load() + now);
   FlowControl& whole = gate.whole();
   FlowControl* const own = gate.flow().find(event);
   if (whole.most_events(moment.time) == 0 || (own != nullptr && own->most_events(moment.time) == 0))
@@ -26,13 +29,13 @@ Throttle::Answer Throttle::begin(const Event& event, std::size_t slots, std::siz
     return true;
   };
   if (is_at_limit(whole, under_way_)) return Answer::all_wait;
-  if (at_endpoints_.size() > kMostCounted + under_way_)
-    std::erase_if(at_endpoints_, [](const auto& one) { return one.second == 0; });
+  if (under_way_by_endpoint_.size() > kMostCounted + under_way_)
+    std::erase_if(under_way_by_endpoint_, [](const auto& one) { return one.second == 0; });
   const EndpointFields fields = gate.flow().fields();
-  std::size_t* const count = fields.any() ? &at_endpoints_[Endpoint::of(fields, event)] : nullptr;
+  std::size_t* const count = fields.any() ? &under_way_by_endpoint_[Endpoint::of(fields, event)] : nullptr;
   if (own != nullptr && count != nullptr && is_at_limit(*own, *count)) return Answer::wait;
 
-  whole.begin(event, under_way_ == 0, moment.time, gate.flow().of_whole(gate.settings()));
+  whole.begin(event, under_way_ == 0, moment.time, gate.flow().settings_for_whole_destination(gate.settings()));
   if (own != nullptr) own->begin(event, count == nullptr || *count == 0, moment.time, gate.settings());
   const std::size_t load = std::max(++under_way_, std::min(batch, whole.concurrency()));
   ticket = {{moment, load, slots, batch == 0}, count != nullptr ? ++*count : load, count};
@@ -43,8 +46,8 @@ void Throttle::end(const Event& event, const Outcome& outcome, const Ticket& tic
   --under_way_;
   if (ticket.count_of_endpoint != nullptr) --*ticket.count_of_endpoint;
   LockedGate gate(*route_.gate, &route_.retry, timeout_);
-  gate.flow().record(event, outcome, ticket.tried, ticket.load_at_endpoint, gate.tick(zero_.load() + now),
-                     gate.settings());
+  gate.flow().record(event, outcome, ticket.tried, ticket.load_at_endpoint,
+                     gate.tick(time_at_stopwatch_zero_.load() + now), gate.settings());
 }
 
 }  // namespace waybill

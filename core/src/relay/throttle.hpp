@@ -34,7 +34,7 @@ class Throttle {
   explicit Throttle(const Route& route) : route_(route) {}
 
   /// Sets the flow control's time at which the window's stopwatch showed 0. Thread-safe.
-  void set_zero(Timestamp zero) noexcept { zero_ = zero; }
+  void set_zero(Timestamp zero) noexcept { time_at_stopwatch_zero_ = zero; }
   /// Call it before a sender's first delivery, on its thread.
   void set_timeout(Duration timeout) noexcept { timeout_ = timeout; }
   /// Decides whether the event may be sent now. `batch` is the number of events that begin together, or 0 if they begin
@@ -50,10 +50,10 @@ class Throttle {
 
  private:
   const Route& route_;
-  std::atomic<Timestamp> zero_{};
+  std::atomic<Timestamp> time_at_stopwatch_zero_{};
   Duration timeout_{0};
   std::size_t under_way_{0};
-  std::map<Endpoint, std::size_t> at_endpoints_;  ///< The number of deliveries under way to each endpoint.
+  std::map<Endpoint, std::size_t> under_way_by_endpoint_;  ///< The number of deliveries under way to each endpoint.
   std::optional<Duration> next_paced_start_;
 };
 

@@ -1,3 +1,6 @@
+// Restricts a route's claims to the event types that a service has handlers for, and reports the other types whose
+// events are left waiting in the store.
+
 #include "relay/type_filter.hpp"
 
 #include <algorithm>
@@ -26,12 +29,12 @@ constexpr Duration kLongestScanPause = std::chrono::seconds{70};
 std::shared_ptr<const EndpointLimits> TypeFilter::for_claim(const EndpointLimits* others, Timestamp now) {
   auto limits = std::make_shared<EndpointLimits>(others != nullptr ? *others : EndpointLimits{});
   limits->takes_type = [self = shared_from_this(), now](std::string_view type) {
-    if (self->types_.contains(type)) return true;
+    if (self->handled_types_.contains(type)) return true;
     self->record_skip(type, now);
     return false;
   };
   const std::lock_guard lock(mutex_);
-  for (auto one = skipped_.begin(); one != skipped_.end();) {
+  for (auto one = skipped_types_.begin(); one != skipped_types_.end();) {
     SkippedType& skipped = one->second;
     const Duration rest = std::min(kLongestScanPause, kScanPausePerEvent * skipped.in_last_scan);
     const bool is_patient = skipped.waits || skipped.in_last_scan >= kLongRunOfType;
@@ -40,17 +43,17 @@ std::shared_ptr<const EndpointLimits> TypeFilter::for_claim(const EndpointLimits
     // A type that was reported stays for one more claim, so that another step follows and publishes that it is gone.
     const bool was_reported = skipped.waits;
     if (is_gone) skipped = {now, now, 0, 1};
-    one = is_gone && !was_reported ? skipped_.erase(one) : std::next(one);
+    one = is_gone && !was_reported ? skipped_types_.erase(one) : std::next(one);
   }
   return limits;
 }
 
 void TypeFilter::record_skip(std::string_view type, Timestamp now) {
   std::unique_lock lock(mutex_);
-  auto found = skipped_.find(type);
-  if (found == skipped_.end()) {
-    if (skipped_.size() >= kMostSkippedTypes) return;
-    found = skipped_.emplace(type, SkippedType{now, now}).first;
+  auto found = skipped_types_.find(type);
+  if (found == skipped_types_.end()) {
+    if (skipped_types_.size() >= kMostSkippedTypes) return;
+    found = skipped_types_.emplace(type, SkippedType{now, now}).first;
   }
   SkippedType& skipped = found->second;
   skipped.in_last_scan = now - skipped.last > kScanEndsAfter ? 1 : skipped.in_last_scan + 1;
@@ -65,14 +68,15 @@ void TypeFilter::record_skip(std::string_view type, Timestamp now) {
 
 std::optional<Timestamp> TypeFilter::next_check(Timestamp now) const {
   const std::lock_guard lock(mutex_);
-  if (skipped_.empty()) return std::nullopt;
-  const bool all_wait = std::all_of(skipped_.begin(), skipped_.end(), [](const auto& one) { return one.second.waits; });
+  if (skipped_types_.empty()) return std::nullopt;
+  const bool all_wait =
+      std::all_of(skipped_types_.begin(), skipped_types_.end(), [](const auto& one) { return one.second.waits; });
   return now + (all_wait ? kWaitingTypeCheckInterval : kNewTypeCheckInterval);
 }
 
 void TypeFilter::describe(DestinationState& state) const {
   const std::lock_guard lock(mutex_);
-  for (const auto& one : skipped_)
+  for (const auto& one : skipped_types_)
     if (one.second.waits && ++state.endpoints_paused <= kMostShownTypes)
       state.endpoints.push_back(as_paused_endpoint(one));
 }

@@ -1,4 +1,5 @@
 #pragma once
+// Keeps a route from claiming events whose type the service has no handler for.
 
 #include <cstddef>
 #include <cstdint>
@@ -27,7 +28,7 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
   using OnWaiting = std::function<void(const PausedEndpoint&)>;
 
   TypeFilter(std::set<std::string> types, OnWaiting on_waiting) : on_waiting_(std::move(on_waiting)) {
-    types_.merge(types);
+    handled_types_.merge(types);
   }
 
   /// Returns the limits for a claim that begins now. `others` may be nullptr.
@@ -53,10 +54,10 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
   void record_skip(std::string_view type, Timestamp now);
   [[nodiscard]] static PausedEndpoint as_paused_endpoint(const SkippedTypes::value_type& one);
 
-  std::set<std::string, std::less<>> types_;  ///< It never changes, so it needs no lock.
+  std::set<std::string, std::less<>> handled_types_;  ///< It never changes, so it needs no lock.
   const OnWaiting on_waiting_;
   mutable std::mutex mutex_;
-  SkippedTypes skipped_;
+  SkippedTypes skipped_types_;
 };
 
 }  // namespace waybill

@@ -22,14 +22,14 @@ class UndeliveredLog {
 
   /// `event_no` is empty if the relay has not read the event, as when its lease has run out.
   void add_dead(std::string_view destination, std::string_view event_no, std::string_view reason) {
-    Unlogged& unlogged = unlogged_[std::string(destination)];
+    UnloggedSummary& unlogged = unlogged_[std::string(destination)];
     ++unlogged.dead;
     unlogged.last_event_no = event_no;
     unlogged.last_reason = reason;
   }
 
   void add_expired(std::string_view destination, Duration max_age) {
-    Unlogged& unlogged = unlogged_[std::string(destination)];
+    UnloggedSummary& unlogged = unlogged_[std::string(destination)];
     ++unlogged.expired;
     unlogged.max_age = max_age;
   }
@@ -51,7 +51,7 @@ class UndeliveredLog {
   }
 
  private:
-  struct Unlogged {
+  struct UnloggedSummary {
     std::uint64_t dead{0};
     std::string last_event_no{};
     std::string last_reason{};
@@ -59,14 +59,14 @@ class UndeliveredLog {
     Duration max_age{0};
   };
 
-  [[nodiscard]] static std::string deaths_in_words(const Unlogged& one) {
+  [[nodiscard]] static std::string deaths_in_words(const UnloggedSummary& one) {
     constexpr std::size_t kLongestReason = 300;
     const std::string event = one.last_event_no.empty() ? "an event" : utf8::for_message(one.last_event_no);
     return event + (one.dead == 1 ? " is dead: " : " and " + std::to_string(one.dead - 1) + " more are dead: ") +
            utf8::for_message(one.last_reason, kLongestReason);
   }
 
-  std::map<std::string, Unlogged> unlogged_;
+  std::map<std::string, UnloggedSummary> unlogged_;
   std::optional<Timestamp> logged_at_;
 };
 

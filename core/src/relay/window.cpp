@@ -1,3 +1,7 @@
+// Implements Window, the buffer that holds a destination's events from their claim until their outcomes are recorded.
+// It hands events to the sender as slots become free, and keeps each aggregate in order. A "follower" is an event
+// behind an earlier one of its aggregate, and to "give back" an event is to return it to the store unsent.
+
 #include "relay/window.hpp"
 
 #include <algorithm>
@@ -14,7 +18,7 @@ namespace waybill {
 namespace {
 
 constexpr Duration kSlowLeader = std::chrono::seconds{1};
-constexpr const char* kBehindFailure = "an earlier event of its aggregate was not delivered";
+constexpr const char* kBehindFailureReason = "an earlier event of its aggregate was not delivered";
 
 bool stops_aggregate(const ClaimTerms& terms, const Event& event, const Outcome& outcome) {
   return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
@@ -30,7 +34,7 @@ bool Window::add(std::vector<Event> events, ClaimTerms terms) {
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
   insert(claim, claim.with_long_texts ? *claim.with_long_texts : claim.stored);
   load_.last_begin = now;
-  added_.notify_one();
+  events_added_.notify_one();
   check_invariants();
   return !std::exchange(is_delivering_, true);
 }
@@ -43,7 +47,7 @@ void Window::lend(std::span<const Event> events, ClaimTerms terms) {
 void Window::insert(Claim& claim, std::span<const Event> events) {
   claim.entries.resize(events.size());
   claim.open = events.size();
-  const std::uint64_t salt = claim.terms.ignores_other_claims ? numbers_ * detail::kFnvPrime : 0;
+  const std::uint64_t salt = claim.terms.ignores_other_claims ? last_entry_number_ * detail::kFnvPrime : 0;
   for (std::size_t at = 0; at < events.size(); ++at) {
     const std::uint64_t hash = aggregate_hash(events[at].aggregate_type, events[at].aggregate_id) ^ salt;
     Aggregate& aggregate = aggregates_.try_emplace(hash, Aggregate{hash}).first->second;
@@ -52,7 +56,7 @@ void Window::insert(Claim& claim, std::span<const Event> events) {
     entry.budget = claim.terms.budget;
     entry.claim = &claim;
     entry.aggregate = &aggregate;
-    entry.number = ++numbers_;
+    entry.number = ++last_entry_number_;
     entry.before = std::exchange(aggregate.last, &entry);
     (entry.before != nullptr ? entry.before->behind : aggregate.first) = &entry;
     if (entry.before == nullptr) set_ready(entry, true);
@@ -78,11 +82,11 @@ void Window::set_slots(std::size_t slots) {
 WindowLoad Window::load() {
   const std::lock_guard lock(mutex_);
   WindowLoad load = current_load();
-  for (const Claim& claim : claims_) load.bytes_of_late += claim.is_late ? claim.bytes : 0;
+  for (const Claim& claim : claims_) load.bytes_of_overdue_claims += claim.is_late ? claim.bytes : 0;
   return load;
 }
 
-std::optional<Duration> Window::plan_record() {
+std::optional<Duration> Window::announce_record_time() {
   const std::lock_guard lock(mutex_);
   return announced_record_time_ = time_to_record(current_load(), limits_);
 }
@@ -90,7 +94,7 @@ std::optional<Duration> Window::plan_record() {
 WindowLoad Window::current_load() {
   if (slots_in_use() > 0) pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, time());
   WindowLoad load = load_;
-  load.ready = ready_.size();
+  load.ready = ready_entries_.size();
   load.work_ahead = pace_.events_in(limits_.ahead, limits_.slots);
   return load;
 }
@@ -130,7 +134,7 @@ bool Window::give_back_late() {
   return has_slow_events;
 }
 
-std::optional<Duration> Window::next_late() const {
+std::optional<Duration> Window::next_give_back_time() const {
   const std::lock_guard lock(mutex_);
   for (const Claim& claim : claims_)
     if (!claim.is_late && claim.open > 0) return claim.terms.begin_until;
@@ -163,7 +167,7 @@ std::vector<EndedEvents> Window::take_ended() {
   for (auto next = claims_.begin(); next != claims_.end();) {
     const auto claim = next++;
     if (claim->ended.empty()) continue;
-    all.push_back(take_ended_of(*claim));
+    all.push_back(take_ended_of_claim(*claim));
     if (claim->open == 0) finished.splice(finished.end(), claims_, claim);
   }
   load_.frees_aggregate = load_.must_record = false;
@@ -171,7 +175,7 @@ std::vector<EndedEvents> Window::take_ended() {
   return all;
 }
 
-EndedEvents Window::take_ended_of(Claim& claim) {
+EndedEvents Window::take_ended_of_claim(Claim& claim) {
   EndedEvents taken{claim.terms};
   std::sort(claim.ended.begin(), claim.ended.end());
   const bool is_whole = claim.ended.size() == claim.entries.size();
@@ -200,8 +204,8 @@ EndedEvents Window::take_ended_of(Claim& claim) {
 BegunEvent* Window::begin_next() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  for (std::size_t at = 0; at < ready_.size();) {
-    Entry& entry = *ready_[at];
+  for (std::size_t at = 0; at < ready_entries_.size();) {
+    Entry& entry = *ready_entries_[at];
     const Throttle::Answer answer = try_to_begin(entry, 0, now);
     if (answer == Throttle::Answer::begun) return &entry;
     if (answer == Throttle::Answer::all_wait) break;
@@ -229,7 +233,7 @@ void Window::end(BegunEvent& delivery, Outcome outcome) {
 void Window::put_back(BegunEvent& delivery) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  wait_again(static_cast<Entry&>(delivery), now);
+  return_to_waiting(static_cast<Entry&>(delivery), now);
 }
 
 void Window::end_all(const Outcome& outcome) {
@@ -240,8 +244,9 @@ void Window::end_all(const Outcome& outcome) {
     for (Entry& entry : claim.entries)
       if (entry.state == State::under_way) lost.push_back(&entry);
   // A sender that fails before it begins anything would otherwise be called for ever.
-  if (lost.empty() && !ready_.empty())
-    if (Entry& first = *ready_.front(); try_to_begin(first, 1, now) == Throttle::Answer::begun) lost.push_back(&first);
+  if (lost.empty() && !ready_entries_.empty())
+    if (Entry& first = *ready_entries_.front(); try_to_begin(first, 1, now) == Throttle::Answer::begun)
+      lost.push_back(&first);
   const auto last = std::max_element(lost.rbegin(), lost.rend(),
                                      [](const Entry* a, const Entry* b) { return a->times.begun < b->times.begun; });
   for (Entry* entry : lost) {
@@ -266,7 +271,7 @@ Duration Window::await_paced_start(Duration longest) {
   if (!opening) return longest;
   const Duration wait = std::clamp(*opening - now, Duration{0}, longest);
   if (load_.under_way > 0) return wait;
-  if (wait > Duration{0} && load_.waiting > 0) added_.wait_for(lock, wait);
+  if (wait > Duration{0} && load_.waiting > 0) events_added_.wait_for(lock, wait);
   return Duration{0};
 }
 
@@ -313,7 +318,7 @@ void Window::end_together(std::span<BegunEvent* const> batch, std::vector<Outcom
   for_each([](const Outcome& one) { return one.kind == Outcome::Kind::not_attempted && !one.claim_again; },
            [&](Entry& entry, Outcome& outcome) {
              entry.outcome = std::move(outcome);
-             wait_again(entry, now);
+             return_to_waiting(entry, now);
            });
   for_each([](const Outcome& one) { return one.kind == Outcome::Kind::delivered; }, ends);
   for_each([](const Outcome&) { return true; }, ends);
@@ -376,7 +381,7 @@ void Window::finish(Entry& entry, Outcome outcome, Duration now) {
   advance_aggregate(*entry.aggregate, now);
 }
 
-void Window::wait_again(Entry& entry, Duration now) {
+void Window::return_to_waiting(Entry& entry, Duration now) {
   leave_slot(entry, Outcome{}, State::waiting, now);
   if (entry.is_behind_failure)
     give_back(entry, now);
@@ -402,7 +407,7 @@ void Window::hold_back_followers(const Entry& entry, Duration now) {
     Entry& follower = *std::exchange(next, next->behind);
     follower.is_behind_failure = true;
     if (follower.state != State::waiting) continue;
-    if (follower.outcome.reason.empty()) follower.outcome.reason = kBehindFailure;
+    if (follower.outcome.reason.empty()) follower.outcome.reason = kBehindFailureReason;
     remove(follower, now);
   }
 }
@@ -412,7 +417,7 @@ void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
   while (aggregate.first != nullptr && aggregate.first->state == State::finished) {
     Entry& entry = *aggregate.first;
     // This event was sent before an earlier one failed. To keep the order, it must be sent again after that one.
-    if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailure);
+    if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailureReason);
     if (stops_aggregate(entry.claim->terms, *entry.event, entry.outcome)) hold_back_followers(entry, now);
     const bool is_last = entry.behind == nullptr && entry.claim->terms.ordering == Ordering::aggregate;
     load_.frees_aggregate = load_.frees_aggregate || is_last;
@@ -442,11 +447,12 @@ void Window::remove(Entry& entry, Duration now) {
 
 void Window::set_ready(Entry& entry, bool is_ready) {
   if (std::exchange(entry.is_ready, is_ready) == is_ready) return;
-  if (is_ready && (ready_.empty() || ready_.back()->number < entry.number)) return ready_.push_back(&entry);
-  if (!is_ready && ready_.front() == &entry) return ready_.pop_front();
-  const auto place =
-      std::partition_point(ready_.begin(), ready_.end(), [&](const Entry* one) { return one->number < entry.number; });
-  is_ready ? ready_.insert(place, &entry) : ready_.erase(place);
+  if (is_ready && (ready_entries_.empty() || ready_entries_.back()->number < entry.number))
+    return ready_entries_.push_back(&entry);
+  if (!is_ready && ready_entries_.front() == &entry) return ready_entries_.pop_front();
+  const auto place = std::partition_point(ready_entries_.begin(), ready_entries_.end(),
+                                          [&](const Entry* one) { return one->number < entry.number; });
+  is_ready ? ready_entries_.insert(place, &entry) : ready_entries_.erase(place);
 }
 
 }  // namespace waybill

@@ -85,7 +85,7 @@ class Window final : public IWindow {
   [[nodiscard]] WindowLoad load();
   /// Returns when the outcomes must be recorded, and remembers that the caller knows. end_turn() then asks for a step
   /// only if that time becomes earlier.
-  [[nodiscard]] std::optional<Duration> plan_record();
+  [[nodiscard]] std::optional<Duration> announce_record_time();
   [[nodiscard]] bool is_slower_than(Duration time);
   [[nodiscard]] bool is_delivering() const;
   /// Gives back the waiting events.
@@ -94,7 +94,7 @@ class Window final : public IWindow {
   /// events of such a claim are still under way.
   [[nodiscard]] bool give_back_late();
   /// Returns when give_back_late() has something to do.
-  [[nodiscard]] std::optional<Duration> next_late() const;
+  [[nodiscard]] std::optional<Duration> next_give_back_time() const;
   /// Marks events in the window that have the same id and token as a newly claimed one, so that their outcomes are
   /// dropped. Relay::Impl::supersede() says how that can happen.
   void supersede(std::span<const Event> claimed);
@@ -154,7 +154,7 @@ class Window final : public IWindow {
     Entry* behind{nullptr};
     std::uint64_t number{0};
     State state{State::waiting};
-    bool is_ready{false};  ///< It is in `ready_`.
+    bool is_ready{false};  ///< It is in `ready_entries_`.
     bool is_behind_failure{false};
     bool is_follower{false};  ///< It began while the one before it was under way, by begin_follower().
     bool is_superseded{false};
@@ -182,14 +182,14 @@ class Window final : public IWindow {
   void begin(Entry& entry, Duration now);
   void leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now);
   void finish(Entry& entry, Outcome outcome, Duration now);
-  void wait_again(Entry& entry, Duration now);
+  void return_to_waiting(Entry& entry, Duration now);
   void give_back(Entry& entry, Duration now);
   void give_back_waiting(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
   void advance_aggregate(Aggregate& aggregate, Duration now);
   void remove(Entry& entry, Duration now);
   void set_ready(Entry& entry, bool is_ready);
-  [[nodiscard]] EndedEvents take_ended_of(Claim& claim);
+  [[nodiscard]] EndedEvents take_ended_of_claim(Claim& claim);
   /// It walks all events, so it is called when a claim comes or outcomes go, and not for each event.
   void check_invariants() const;
   [[nodiscard]] static std::size_t count_and_check(const Aggregate& aggregate);
@@ -197,11 +197,11 @@ class Window final : public IWindow {
   const std::function<Duration()> stopwatch_;
   Throttle* const throttle_;
   mutable std::mutex mutex_;
-  std::condition_variable added_;
+  std::condition_variable events_added_;
   std::list<Claim> claims_;
   std::unordered_map<std::uint64_t, Aggregate> aggregates_;
-  std::deque<Entry*> ready_;  ///< The events that wait only for a slot or the throttle, oldest first.
-  std::uint64_t numbers_{0};
+  std::deque<Entry*> ready_entries_;  ///< The events that wait only for a slot or the throttle, oldest first.
+  std::uint64_t last_entry_number_{0};
   WindowLimits limits_;
   WindowLoad load_;
   Pace pace_;

@@ -30,8 +30,9 @@ void Window::check_invariants() const {
             "a window counts its events by their states");
   invariant(load_.retries == counted.retries, "a window counts its retries");
   invariant(load_.bytes == counted.bytes, "a window's bytes are those of its claims");
-  invariant(ready_.size() == counted.ready, "each ready event is in the queue");
-  invariant(std::is_sorted(ready_.begin(), ready_.end(), [](auto* a, auto* b) { return a->number < b->number; }),
+  invariant(ready_entries_.size() == counted.ready, "each ready event is in the queue");
+  invariant(std::is_sorted(ready_entries_.begin(), ready_entries_.end(),
+                           [](auto* a, auto* b) { return a->number < b->number; }),
             "ready events are queued in the order of their claims");
   std::size_t linked = 0;
   for (const auto& [hash, aggregate] : aggregates_) linked += count_and_check(aggregate);

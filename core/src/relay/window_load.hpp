@@ -32,13 +32,13 @@ struct WindowLoad {
   std::size_t ready{0};  ///< The waiting events that are first in their aggregates.
   std::size_t under_way{0};
   std::size_t ended{0};
-  std::size_t retries{0};        ///< The events waiting or under way that have failed before.
-  std::size_t bytes{0};          ///< The size of all events in the window.
-  std::size_t bytes_of_late{0};  ///< The size of the events that were claimed more than kLongestWait ago.
-  std::size_t work_ahead{0};     ///< The number of events that can be delivered in WindowLimits::ahead.
-  Duration first_end{0};         ///< When the oldest unrecorded outcome came in.
-  Duration last_begin{0};        ///< When an event was last added or begun.
-  bool frees_aggregate{false};   ///< Once the outcomes are recorded, the store may hand out followers.
+  std::size_t retries{0};                  ///< The events waiting or under way that have failed before.
+  std::size_t bytes{0};                    ///< The size of all events in the window.
+  std::size_t bytes_of_overdue_claims{0};  ///< The size of the events that were claimed more than kLongestWait ago.
+  std::size_t work_ahead{0};               ///< The number of events that can be delivered in WindowLimits::ahead.
+  Duration first_end{0};                   ///< When the oldest unrecorded outcome came in.
+  Duration last_begin{0};                  ///< When an event was last added or begun.
+  bool frees_aggregate{false};             ///< Once the outcomes are recorded, the store may hand out followers.
   /// The outcomes must be recorded at once, because they are a whole batch's, show an outage, or free an event for
   /// other relays.
   bool must_record{false};

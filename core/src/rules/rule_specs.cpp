@@ -17,7 +17,7 @@ constexpr RuleSpec::Force kFallback = RuleSpec::Force::fallback;
 
 // The presets' retry policy. An earlier release can't parse it and uses its own default, so no relay combines these
 // short waits with only five attempts.
-constexpr std::string_view kLongRetry = "exponential:500ms,1.5,6h;attempts=40";
+constexpr std::string_view kPresetRetryPolicy = "exponential:500ms,1.5,6h;attempts=40";
 
 // docs/concepts/rules.md gives the reason for each value of a preset, and a test compares its table with this one.
 constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
@@ -35,7 +35,8 @@ constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
     {"drop_order", RuleType::patterns, kBinding, "", "", "", "topics, from those dropped first to those dropped last",
      "", true},
     {"time_zone", RuleType::text, kBinding, "", "", "", "the zone in which other programs write times"},
-    {"retry", RuleType::retry, kFallback, "1m,5m,30m,2h", kLongRetry, kLongRetry, "the waits between attempts"},
+    {"retry", RuleType::retry, kFallback, "1m,5m,30m,2h", kPresetRetryPolicy, kPresetRetryPolicy,
+     "the waits between attempts"},
     {"retry_on", RuleType::choice, kFallback, "none", "4xx", "4xx", "which refusals over HTTP are tried again",
      "none|4xx"},
     {"on-failing", RuleType::choice, kFallback, "count", "wait", "wait",

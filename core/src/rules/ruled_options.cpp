@@ -1,3 +1,6 @@
+// Applies a store's rules (the settings that are kept in the store) to the options of a relay, and decides which
+// applies where the process has set a value of its own.
+
 #include "rules/ruled_options.hpp"
 
 #include <algorithm>
@@ -12,19 +15,20 @@ namespace {
 class OptionResolver {
  public:
   OptionResolver(const StoreRules& rules, std::span<const std::string> named, const LogSink& log)
-      : rules_(rules), named_(named), log_(log) {}
+      : rules_(rules), explicitly_set_names_(named), log_(log) {}
 
   /// Returns the value that applies. Both `own` and the result are spelled as in a rule.
   [[nodiscard]] std::string operator()(std::string_view name, const std::string& own) const {
-    const bool is_asked = own != detail::find_rule_spec(name)->by_default ||
-                          std::find(named_.begin(), named_.end(), name) != named_.end();
+    const bool is_asked =
+        own != detail::find_rule_spec(name)->by_default ||
+        std::find(explicitly_set_names_.begin(), explicitly_set_names_.end(), name) != explicitly_set_names_.end();
     const std::string value = rules_.resolve(name, is_asked ? own : "", log_);
     return value.empty() ? own : value;
   }
 
  private:
   const StoreRules& rules_;
-  std::span<const std::string> named_;
+  std::span<const std::string> explicitly_set_names_;
   const LogSink& log_;
 };
 
@@ -58,7 +62,7 @@ Retention retention_by(const StoreRules& rules, Retention own, std::span<const s
   return own;
 }
 
-ServiceOptions options_by(const StoreRules& rules, ServiceOptions options, const LogSink& log) {
+ServiceOptions options_with_rules_applied(const StoreRules& rules, ServiceOptions options, const LogSink& log) {
   options.stores.clear();
   apply_order_rules(rules, options.ordering, options.dead_head, options.named, log);
   options.maintenance.retention = retention_by(rules, options.maintenance.retention, options.named, log);

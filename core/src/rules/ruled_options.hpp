@@ -17,6 +17,7 @@ namespace waybill {
 void apply_order_rules(const StoreRules& rules, Ordering& ordering, DeadHead& dead_head,
                        std::span<const std::string> named, const LogSink& log);
 /// Returns the options with the rules applied, and with an empty list of stores.
-[[nodiscard]] ServiceOptions options_by(const StoreRules& rules, ServiceOptions options, const LogSink& log);
+[[nodiscard]] ServiceOptions options_with_rules_applied(const StoreRules& rules, ServiceOptions options,
+                                                        const LogSink& log);
 
 }  // namespace waybill

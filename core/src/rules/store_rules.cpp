@@ -34,7 +34,7 @@ const RuleSpec& require_rule_spec(std::string_view name) {
 }
 
 /// A store in memory stands in for a SQLite file in unit tests, so it has the same limit on its events.
-bool has_rule(const StoreTraits& store, const RuleSpec& spec) {
+bool store_supports_rule(const StoreTraits& store, const RuleSpec& spec) {
   return !spec.needs_file || !store.file.empty() ||
          (store.is_in_memory && (spec.name == "max_events" || spec.name == "on_full" || spec.name == "drop_order"));
 }
@@ -42,22 +42,22 @@ bool has_rule(const StoreTraits& store, const RuleSpec& spec) {
 /// Returns whether a preset sets this rule in such a store. In an existing table it sets neither `purge-after` nor
 /// `write-once`: no row of the user's may be deleted, and the user's own sender must be able to trust the rows. In
 /// memory, a claim is cheaper than a delivery record.
-bool is_for_store(const RuleSpec& spec, const StoreTraits& store) {
+bool does_preset_set_rule(const RuleSpec& spec, const StoreTraits& store) {
   if (store.has_existing_table && (spec.name == "purge-after" || spec.name == "write-once")) return false;
   if (store.is_in_memory && spec.name == "write-once") return false;
-  return has_rule(store, spec);
+  return store_supports_rule(store, spec);
 }
 
 /// Returns nothing if the preset leaves the rule alone in such a store.
 std::string_view preset_value(const RuleSpec& spec, std::string_view preset, const StoreTraits& store) {
-  if (spec.name == "retry" && store.default_attempts.empty()) return kRetryOfFiveAttempts;
-  if (!is_for_store(spec, store)) return {};
+  if (spec.name == "retry" && store.default_attempts.empty()) return kFiveAttemptRetryPolicy;
+  if (!does_preset_set_rule(spec, store)) return {};
   return preset == "device" ? spec.device : spec.production;
 }
 
 /// If the store has its preset's values from an earlier release, adds to the last finding what the present values would
 /// bring. Rules that somebody has set explicitly are left out.
-void add_gains_of_preset(const StoreRules& rules, const StoreTraits& store, std::vector<Finding>& findings) {
+void add_benefits_of_newer_preset(const StoreRules& rules, const StoreTraits& store, std::vector<Finding>& findings) {
   std::string gains;
   std::string command = "waybill rules";
   for (const auto& [name, gain] :
@@ -166,7 +166,7 @@ void StoreRules::change(const RuleValues& changes, const Rule& stamp, const Stor
     // A rule of a later release can at least be removed.
     if (text.empty() && detail::find_rule_spec(name) == nullptr && rules_.erase(name) != 0) continue;
     const RuleSpec& spec = require_rule_spec(name);
-    if (!has_rule(store, spec) && !text.empty())
+    if (!store_supports_rule(store, spec) && !text.empty())
       throw ConfigError("only a SQLite store has the rule " + std::string{spec.name});
     values[std::string{spec.name}] = text.empty() ? text : detail::canonical_value(spec, text);
   }
@@ -249,7 +249,7 @@ std::vector<Finding> rule_findings(IEventRepository& store) {
                         "none. With one, every process keeps each aggregate in order, retries for days and drains a "
                         "backlog faster, and Waybill's own table stays small",
                         {}});
-  if (rules.find("preset") != nullptr) add_gains_of_preset(rules, store.store_traits(), findings);
+  if (rules.find("preset") != nullptr) add_benefits_of_newer_preset(rules, store.store_traits(), findings);
   for (const auto& [name, rule] : rules.all())
     if (rules.find(name) == nullptr)
       findings.push_back({Level::warning, "rules",

@@ -1,4 +1,5 @@
 #pragma once
+// The threads on which a relay delivers to subscriptions.
 
 #include <condition_variable>
 #include <deque>
@@ -28,21 +29,21 @@ class DeliveryPool {
   /// Returns how many deliveries run or wait for a thread.
   [[nodiscard]] std::size_t running() const {
     const std::lock_guard lock(mutex_);
-    return running_;
+    return unfinished_deliveries_;
   }
 
   /// Throws std::system_error if it has no thread and can't start one. The deliveries then wait for the next call.
   void add(std::vector<Delivery> deliveries) {
     const std::lock_guard lock(mutex_);
-    ++calls_;
-    of_last_call_ = deliveries.size();
-    running_ += deliveries.size();
+    ++add_call_count_;
+    unfinished_of_last_add_ = deliveries.size();
+    unfinished_deliveries_ += deliveries.size();
     for (Delivery& delivery : deliveries) {
-      waiting_.emplace_back(std::move(delivery), calls_);
-      work_came_.notify_one();
+      queued_deliveries_.emplace_back(std::move(delivery), add_call_count_);
+      work_available_.notify_one();
     }
     try {
-      while (threads_.size() < running_) threads_.push_back(detail::start_thread([this] { serve(); }));
+      while (threads_.size() < unfinished_deliveries_) threads_.push_back(detail::start_thread([this] { serve(); }));
     } catch (const std::system_error&) {
       if (threads_.empty()) throw;  // Otherwise those that there are do it.
     }
@@ -51,7 +52,7 @@ class DeliveryPool {
   /// Waits up to `longest` for the deliveries of the last add().
   void await_last(Duration longest) {
     std::unique_lock lock(mutex_);
-    ended_.wait_for(lock, longest, [this] { return of_last_call_ == 0; });
+    last_add_finished_.wait_for(lock, longest, [this] { return unfinished_of_last_add_ == 0; });
   }
 
   /// Waits for the deliveries that have begun, and drops the others.
@@ -60,7 +61,7 @@ class DeliveryPool {
       const std::lock_guard lock(mutex_);
       is_ending_ = true;
     }
-    work_came_.notify_all();
+    work_available_.notify_all();
     for (std::thread& thread : std::exchange(threads_, {})) thread.join();
   }
 
@@ -68,15 +69,15 @@ class DeliveryPool {
   void serve() {
     for (;;) {
       std::unique_lock lock(mutex_);
-      work_came_.wait(lock, [this] { return is_ending_ || !waiting_.empty(); });
+      work_available_.wait(lock, [this] { return is_ending_ || !queued_deliveries_.empty(); });
       if (is_ending_) return;
-      auto [delivery, call] = std::move(waiting_.front());
-      waiting_.pop_front();
+      auto [delivery, call] = std::move(queued_deliveries_.front());
+      queued_deliveries_.pop_front();
       lock.unlock();
       std::exchange(delivery, nullptr)();
       lock.lock();
-      --running_;
-      if (call == calls_ && --of_last_call_ == 0) ended_.notify_all();
+      --unfinished_deliveries_;
+      if (call == add_call_count_ && --unfinished_of_last_add_ == 0) last_add_finished_.notify_all();
       lock.unlock();
       on_end_();
     }
@@ -84,12 +85,13 @@ class DeliveryPool {
 
   std::function<void()> on_end_;
   mutable std::mutex mutex_;
-  std::condition_variable work_came_;
-  std::condition_variable ended_;
-  std::deque<std::pair<Delivery, std::uint64_t>> waiting_;  ///< Each has the number of the add() that gave it.
-  std::uint64_t calls_{0};
-  std::size_t of_last_call_{0};  ///< The unfinished deliveries of the last add().
-  std::size_t running_{0};
+  std::condition_variable work_available_;
+  std::condition_variable last_add_finished_;
+  std::deque<std::pair<Delivery, std::uint64_t>>
+      queued_deliveries_;  ///< Each has the number of the add() that gave it.
+  std::uint64_t add_call_count_{0};
+  std::size_t unfinished_of_last_add_{0};  ///< The unfinished deliveries of the last add().
+  std::size_t unfinished_deliveries_{0};
   bool is_ending_{false};
   std::vector<std::thread> threads_;
 };

@@ -1,4 +1,5 @@
 #pragma once
+// The second thread of a route's worker, which delivers while the first one claims events and records outcomes.
 
 #include <atomic>
 #include <condition_variable>
@@ -29,27 +30,27 @@ class DeliveryThread {
     } catch (const std::system_error&) {
       return deliver();  // The system has no thread to spare.
     }
-    set(has_work_);
+    set_flag_and_notify(has_work_);
   }
   /// Waits for the deliveries under way.
   void end() {
     if (!thread_.joinable()) return;
-    set(ends_);
+    set_flag_and_notify(is_ending_);
     thread_.join();
-    ends_ = false;
+    is_ending_ = false;
   }
 
-  [[nodiscard]] bool is_busy() const noexcept { return turn_begun_.load() != kIdle; }
+  [[nodiscard]] bool is_busy() const noexcept { return deliver_call_began_at_.load() != kIdle; }
   /// Returns how long the current call of Relay::deliver() has lasted, or 0 if there is none.
   [[nodiscard]] Duration blocked_for() const noexcept {
-    const Duration begun = turn_begun_;
+    const Duration begun = deliver_call_began_at_;
     return begun == kIdle ? Duration{0} : steady_time() - begun;
   }
 
  private:
   static constexpr Duration kIdle = Duration::max();
 
-  void set(bool& flag) {
+  void set_flag_and_notify(bool& flag) {
     {
       const std::lock_guard lock(mutex_);
       flag = true;
@@ -59,15 +60,15 @@ class DeliveryThread {
 
   void deliver() {
     do {
-      turn_begun_ = steady_time();
+      deliver_call_began_at_ = steady_time();
     } while (relay_.deliver(kInterruptLook));
-    turn_begun_ = kIdle;
+    deliver_call_began_at_ = kIdle;
   }
 
   void serve() {
     for (;;) {
       std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return has_work_ || ends_; });
+      changed_.wait(lock, [this] { return has_work_ || is_ending_; });
       if (!std::exchange(has_work_, false)) return;
       lock.unlock();
       deliver();
@@ -78,8 +79,8 @@ class DeliveryThread {
   std::mutex mutex_;
   std::condition_variable changed_;
   bool has_work_{false};
-  bool ends_{false};
-  std::atomic<Duration> turn_begun_{kIdle};
+  bool is_ending_{false};
+  std::atomic<Duration> deliver_call_began_at_{kIdle};
   std::thread thread_;
 };
 

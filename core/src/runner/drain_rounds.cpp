@@ -1,3 +1,6 @@
+// Decides when a drain (delivering all that is due and then exiting) is over. Workers that find nothing wait for each
+// other, and end only after a round of full scans in which none of them has made progress.
+
 #include "runner/drain_rounds.hpp"
 
 #include <algorithm>
@@ -7,12 +10,12 @@ namespace waybill {
 
 std::uint64_t DrainRounds::progress() const {
   const std::lock_guard lock(mutex_);
-  return progress_;
+  return progress_count_;
 }
 
 void DrainRounds::note_progress() {
   const std::lock_guard lock(mutex_);
-  ++progress_;
+  ++progress_count_;
 }
 
 DrainRounds::Next DrainRounds::await_others(std::size_t worker, std::uint64_t seen) {
@@ -22,14 +25,14 @@ DrainRounds::Next DrainRounds::await_others(std::size_t worker, std::uint64_t se
   changed_.notify_all();
   const auto all_are = [this](const auto& is_so) { return std::all_of(workers_.begin(), workers_.end(), is_so); };
   const auto is_idle = [](const Worker& one) { return one.has_ended || one.idle_at; };
-  const auto is_up_to_date = [this](const Worker& one) { return one.has_ended || one.idle_at == progress_; };
+  const auto is_up_to_date = [this](const Worker& one) { return one.has_ended || one.idle_at == progress_count_; };
   const auto round_ended = [&] { return stop_.is_stopping() || all_are(is_up_to_date); };
   do {
-    changed_.wait_for(lock, kIdleWait, [&] { return round_ended() || (progress_ != seen && all_are(is_idle)); });
-  } while (!round_ended() && progress_ == seen);
+    changed_.wait_for(lock, kIdleWait, [&] { return round_ended() || (progress_count_ != seen && all_are(is_idle)); });
+  } while (!round_ended() && progress_count_ == seen);
   if (round_ended()) {
-    if (full_scan_at_ != 0 && full_scan_at_ == progress_) return Next::end;
-    full_scan_at_ = ++progress_;  // Now no worker is up to date, so a new round begins.
+    if (full_scan_at_ != 0 && full_scan_at_ == progress_count_) return Next::end;
+    full_scan_at_ = ++progress_count_;  // Now no worker is up to date, so a new round begins.
     changed_.notify_all();
   }
   own.idle_at.reset();

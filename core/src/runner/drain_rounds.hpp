@@ -1,4 +1,5 @@
 #pragma once
+// Lets the workers of a relay agree on when a drain (delivering all that is due and then exiting) is over.
 
 #include <condition_variable>
 #include <cstdint>
@@ -44,7 +45,7 @@ class DrainRounds {
   const StopDeadline& stop_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
-  std::uint64_t progress_{0};
+  std::uint64_t progress_count_{0};
   std::uint64_t full_scan_at_{0};  ///< The progress at which the last round of full scans began; 0 before the first.
 };
 

@@ -1,3 +1,6 @@
+// Periodically extends the leases on the events that a relay's workers are delivering, so that other relays don't take
+// over a slow delivery. It can also give those events back to the store when the relay stops.
+
 #include "runner/heartbeat.hpp"
 
 #include <algorithm>
@@ -9,18 +12,18 @@ namespace waybill {
 
 void Heartbeat::note_start_of_workers() {
   const std::lock_guard lock(mutex_);
-  running_ = workers_.size();
+  running_workers_ = workers_.size();
 }
 
 void Heartbeat::note_end_of_worker() {
   const std::lock_guard lock(mutex_);
-  --running_;
+  --running_workers_;
   changed_.notify_all();
 }
 
 bool Heartbeat::is_any_worker_running() const {
   const std::lock_guard lock(mutex_);
-  return running_ > 0;
+  return running_workers_ > 0;
 }
 
 void Heartbeat::note_claim() {
@@ -34,19 +37,19 @@ void Heartbeat::notify_of_stop() noexcept {
 }
 
 bool Heartbeat::run(IEventRepository& store, const StopDeadline& stop, std::vector<Renewal> renewals) {
-  return beat_from(SteadyTime::max(), store, stop, std::move(renewals));
+  return run_heartbeats_from(SteadyTime::max(), store, stop, std::move(renewals));
 }
 
 void Heartbeat::run_to_the_end(IEventRepository& store, std::vector<Renewal> renewals) {
-  (void)beat_from(SteadyTime{}, store, StopDeadline{}, std::move(renewals));
+  (void)run_heartbeats_from(SteadyTime{}, store, StopDeadline{}, std::move(renewals));
 }
 
-bool Heartbeat::beat_from(SteadyTime next_beat, IEventRepository& store, const StopDeadline& stop,
-                          std::vector<Renewal> renewals) {
+bool Heartbeat::run_heartbeats_from(SteadyTime next_beat, IEventRepository& store, const StopDeadline& stop,
+                                    std::vector<Renewal> renewals) {
   constexpr SteadyTime kNever = SteadyTime::max();
-  const Duration interval = Lease::heartbeat_interval(lease_);
+  const Duration interval = Lease::heartbeat_interval(lease_length_);
   std::unique_lock lock(mutex_);
-  while (running_ > 0) {
+  while (running_workers_ > 0) {
     if (stop.has_passed()) return false;
     const SteadyTime now = std::chrono::steady_clock::now();
     if (may_hold_leases_ && next_beat == kNever) next_beat = now + interval;
@@ -73,7 +76,7 @@ bool Heartbeat::beat_from(SteadyTime next_beat, IEventRepository& store, const S
 
 bool Heartbeat::await_workers(Duration longest) {
   std::unique_lock lock(mutex_);
-  return changed_.wait_for(lock, longest, [this] { return running_ == 0; });
+  return changed_.wait_for(lock, longest, [this] { return running_workers_ == 0; });
 }
 
 std::vector<Token> Heartbeat::in_flight() const {
@@ -88,7 +91,7 @@ bool Heartbeat::extend(IEventRepository& store) {
   const std::vector<Token> tokens = in_flight();
   if (tokens.empty()) return true;
   try {
-    const std::vector<SettleStatus> statuses = store.extend(tokens, lease_);
+    const std::vector<SettleStatus> statuses = store.extend(tokens, lease_length_);
     const auto extended = std::count(statuses.begin(), statuses.end(), SettleStatus::applied);
     telemetry_.count("leases_extended_total", {}, static_cast<std::size_t>(extended));
     return std::find(statuses.begin(), statuses.end(), SettleStatus::locked) == statuses.end();

@@ -1,4 +1,5 @@
 #pragma once
+// Keeps a relay's leases from expiring during long deliveries.
 
 #include <condition_variable>
 #include <functional>
@@ -27,7 +28,7 @@ class Heartbeat {
 
   /// The arguments must outlive it.
   Heartbeat(const RelayWorkers& workers, Duration lease, ITelemetry& telemetry, const LogSink& log)
-      : workers_(workers), lease_(lease), telemetry_(telemetry), log_(log) {}
+      : workers_(workers), lease_length_(lease), telemetry_(telemetry), log_(log) {}
 
   void note_start_of_workers();
   void note_end_of_worker();
@@ -48,19 +49,19 @@ class Heartbeat {
   void release(IEventRepository& store);
 
  private:
-  [[nodiscard]] bool beat_from(SteadyTime next_beat, IEventRepository& store, const StopDeadline& stop,
-                               std::vector<Renewal> renewals);
+  [[nodiscard]] bool run_heartbeats_from(SteadyTime next_beat, IEventRepository& store, const StopDeadline& stop,
+                                         std::vector<Renewal> renewals);
   [[nodiscard]] std::vector<Token> in_flight() const;
   /// Returns false if a row was locked, so that its lease is still to be extended.
   [[nodiscard]] bool extend(IEventRepository& store);
 
   const RelayWorkers& workers_;
-  Duration lease_;
+  Duration lease_length_;
   ITelemetry& telemetry_;
   const LogSink& log_;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
-  std::size_t running_{0};
+  std::size_t running_workers_{0};
   bool may_hold_leases_{false};
 };
 

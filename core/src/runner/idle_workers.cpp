@@ -1,3 +1,7 @@
+// Lets a relay's workers wait while they have nothing to do. Only one of them, the "watcher", waits on the store, and
+// the others sleep until it sees a commit. An "alarm" wakes all workers for a change that no commit announces, such as
+// a resumed route.
+
 #include "runner/idle_workers.hpp"
 
 #include <algorithm>
@@ -12,7 +16,7 @@ namespace {
 constexpr int kPollsAtRest = 5;
 constexpr int kPollsWhileHeld = 2;
 constexpr Duration kLongestCommandCheckInterval = std::chrono::seconds{5};
-constexpr Duration kClocksDiffer = std::chrono::milliseconds{500};
+constexpr Duration kClockStepThreshold = std::chrono::milliseconds{500};
 
 Duration time_until(SteadyTime moment) {
   return std::max(Duration{0}, std::chrono::ceil<Duration>(moment - std::chrono::steady_clock::now()));
@@ -37,7 +41,7 @@ void IdleWorkers::open(IEventRepository& store) {
 }
 
 void IdleWorkers::start(Duration idle_poll) noexcept {
-  active_at_ = steady_time();
+  last_activity_at_ = steady_time();
   idle_poll_ = idle_poll;
 }
 
@@ -58,7 +62,7 @@ bool IdleWorkers::has_missed_alarm(const RelayWorker& worker) const {
 }
 
 Duration IdleWorkers::plan_wait(RelayWorker& worker, const StepResult& step) const {
-  worker.hears_commits = step.looked;
+  worker.wakes_on_commits = step.looked;
   worker.at_rest = step.at_rest || (options_.trust_wakeups && !step.looked);
   const bool can_be_woken = step.looked || step.next_due || is_paused_by_hand(worker.routes());
   Duration longest = can_be_woken && shares_polls() ? kLongestSleep : poll_interval(worker);
@@ -75,7 +79,7 @@ Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
   // deliver again, so polls can be rarer.
   if (worker.at_rest) {
     const bool is_any_held =
-        std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return !one->hears_commits; });
+        std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return !one->wakes_on_commits; });
     return std::min(options_.poll * (is_any_held ? kPollsWhileHeld : kPollsAtRest),
                     options_.poll + options_.relay.claim.lease / 2);
   }
@@ -85,7 +89,7 @@ Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
 
 bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
   std::unique_lock lock(mutex_);
-  const Sleeper sleeper = wake_ups_.begin_wait(worker.number, worker.hears_commits, worker.alarms_seen);
+  const Sleeper sleeper = wake_ups_.begin_wait(worker.number, worker.wakes_on_commits, worker.alarms_seen);
   bool saw_commit = false;
   std::exception_ptr error;
   while (!saw_commit && !error && !is_interrupted(sleeper) && std::chrono::steady_clock::now() < until) {
@@ -93,7 +97,7 @@ bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
     const std::uint64_t handovers = wake_ups_.handovers();
     lock.unlock();
     try {
-      saw_commit = watches ? watch(worker, sleeper, until) : sleep(worker, sleeper, until, handovers);
+      saw_commit = watches ? watch_store(worker, sleeper, until) : sleep(worker, sleeper, until, handovers);
     } catch (...) {
       error = std::current_exception();
     }
@@ -119,7 +123,7 @@ void IdleWorkers::await_outcomes(RelayWorker& worker, Duration longest) {
 void IdleWorkers::note_outcomes(RelayWorker& worker) noexcept {
   const std::lock_guard lock(mutex_);
   if (std::exchange(worker.has_outcomes, true)) return;
-  if (wake_ups_.watcher() == worker.number && worker.hears_commits) worker.repository->wake();
+  if (wake_ups_.watcher() == worker.number && worker.wakes_on_commits) worker.repository->wake();
   changed_.notify_all();
 }
 
@@ -129,12 +133,12 @@ bool IdleWorkers::is_interrupted(const Sleeper& sleeper) const {
 }
 
 // Waits until the next poll is due, and then polls.
-bool IdleWorkers::watch(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until) {
-  if (sleeper.hears_commits && pace().is_slow()) return watch_slowly(worker, until);
+bool IdleWorkers::watch_store(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until) {
+  if (sleeper.wakes_on_commits && pace().is_slow()) return watch_store_slowly(worker, until);
   const Duration interval =
       std::min(poll_interval(worker), options_.steer ? kLongestCommandCheckInterval : kLongestSleep);
   const SteadyTime poll_at = std::min<SteadyTime>(until, std::chrono::steady_clock::now() + interval);
-  if (!sleeper.hears_commits) {
+  if (!sleeper.wakes_on_commits) {
     std::unique_lock lock(mutex_);
     if (changed_.wait_until(lock, poll_at, [&] { return is_interrupted(sleeper) || !wake_ups_.is_watcher(sleeper); }))
       return false;
@@ -148,9 +152,9 @@ bool IdleWorkers::watch(RelayWorker& worker, const Sleeper& sleeper, SteadyTime 
   return false;
 }
 
-// Works like watch(), for a relay that has been idle for a while. An operator's pause need not be noticed soon, since
-// each step checks for commands first.
-bool IdleWorkers::watch_slowly(RelayWorker& worker, SteadyTime until) {
+// Works like watch_store(), for a relay that has been idle for a while. An operator's pause need not be noticed soon,
+// since each step checks for commands first.
+bool IdleWorkers::watch_store_slowly(RelayWorker& worker, SteadyTime until) {
   IStoreMaintenance& maintenance = *worker.repository->care();
   const bool is_any_held =
       std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->is_held.load(); });
@@ -168,7 +172,7 @@ bool IdleWorkers::watch_slowly(RelayWorker& worker, SteadyTime until) {
 // The watcher may have claimed later than this worker, and then does not report the commits in between. So the worker
 // asks the store once itself before it sleeps.
 bool IdleWorkers::sleep(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until, std::uint64_t handovers) {
-  if (sleeper.hears_commits && worker.wait_for_work(Duration{0})) return true;
+  if (sleeper.wakes_on_commits && worker.wait_for_work(Duration{0})) return true;
   worker.status.set_asleep(true);
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, until, [&] { return is_interrupted(sleeper) || wake_ups_.handovers() != handovers; });
@@ -180,7 +184,7 @@ bool IdleWorkers::sleep(RelayWorker& worker, const Sleeper& sleeper, SteadyTime 
 // Finds what no commit announces: a lease has run out, or the clock by which the workers planned their waits was set.
 void IdleWorkers::poll_for_all(RelayWorker& worker) {
   const Duration offset = clock_offset(*worker.repository);
-  const bool was_set = std::chrono::abs(offset - clock_offset_.exchange(offset)) > kClocksDiffer;
+  const bool was_set = std::chrono::abs(offset - clock_offset_.exchange(offset)) > kClockStepThreshold;
   if (was_set || !worker.repository->expired(1).empty()) wake_all();
   worker.status.note_step();
   telemetry_.count("relay_steps_total", {}, 1);
@@ -200,7 +204,7 @@ void IdleWorkers::wake_all() {
 // that another worker has just finished.
 void IdleWorkers::note_activity() {
   const bool was_slow = pace().is_slow();
-  active_at_ = steady_time();
+  last_activity_at_ = steady_time();
   if (was_slow) raise_alarm();
   if (options_.on_activity) options_.on_activity();
 }

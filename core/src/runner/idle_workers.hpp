@@ -1,4 +1,5 @@
 #pragma once
+// How the workers of a relay wait for new events without each of them polling the store.
 
 #include <atomic>
 #include <condition_variable>
@@ -50,9 +51,9 @@ class IdleWorkers {
   void wake_all();
   /// Call it when events were claimed or settled, so that polling returns to its full speed.
   void note_activity();
-  [[nodiscard]] IdlePace pace() const noexcept { return {idle_poll_, steady_time() - active_at_.load()}; }
+  [[nodiscard]] IdlePace pace() const noexcept { return {idle_poll_, steady_time() - last_activity_at_.load()}; }
   /// Keeps the workers from slowing down while the store fails.
-  void note_error() noexcept { active_at_ = steady_time(); }
+  void note_error() noexcept { last_activity_at_ = steady_time(); }
 
  private:
   using Sleeper = WakeUps::Sleeper;
@@ -62,8 +63,8 @@ class IdleWorkers {
   [[nodiscard]] Duration poll_interval(const RelayWorker& worker) const;
   [[nodiscard]] bool is_interrupted(const Sleeper& sleeper) const;
   // These three return true if the store has had a commit.
-  [[nodiscard]] bool watch(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until);
-  [[nodiscard]] bool watch_slowly(RelayWorker& worker, SteadyTime until);
+  [[nodiscard]] bool watch_store(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until);
+  [[nodiscard]] bool watch_store_slowly(RelayWorker& worker, SteadyTime until);
   [[nodiscard]] bool sleep(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until, std::uint64_t handovers);
   void poll_for_all(RelayWorker& worker);
   void raise_alarm();
@@ -77,7 +78,7 @@ class IdleWorkers {
   WakeUps wake_ups_;
   std::atomic<Duration> clock_offset_{};  ///< The store's clock minus the steady clock, at the last poll.
   std::atomic<Duration> idle_poll_{};
-  std::atomic<Duration> active_at_{};            ///< The steady time of the last activity.
+  std::atomic<Duration> last_activity_at_{};     ///< The steady time of the last activity.
   std::atomic<Duration> commands_checked_at_{};  ///< The steady time of the last check for commands.
 };
 

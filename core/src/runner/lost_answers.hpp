@@ -15,21 +15,21 @@ namespace waybill {
 class LostAnswers {
  public:
   void note(const StorageError& error) {
-    if (error.code() == ErrorCode::outcome_unknown) last_ = error.what();
+    if (error.code() == ErrorCode::outcome_unknown) last_unknown_outcome_error_ = error.what();
   }
 
   /// Returns why the drain has failed, or "" if no answer was lost or no event is in progress.
   [[nodiscard]] std::string failure(IEventRepository& store) const {
     try {
-      if (last_.empty() || store.backlog().in_progress == 0) return {};
+      if (last_unknown_outcome_error_.empty() || store.backlog().in_progress == 0) return {};
     } catch (const StorageError& error) {
       return error.what();
     }
-    return "events are left in progress until their lease runs out: " + last_;
+    return "events are left in progress until their lease runs out: " + last_unknown_outcome_error_;
   }
 
  private:
-  std::string last_;
+  std::string last_unknown_outcome_error_;
 };
 
 }  // namespace waybill

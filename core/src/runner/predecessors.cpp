@@ -1,3 +1,7 @@
+// Lets a starting relay take over from write-once relays, which deliver events before they update the rows. It frees
+// the partitions of dead ones, waits for running ones to give up their leases, and updates the rows of the events that
+// they have delivered, so that none is sent twice.
+
 #include "runner/predecessors.hpp"
 
 #include "waybill/partition_lease.hpp"

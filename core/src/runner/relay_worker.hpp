@@ -102,7 +102,7 @@ class RelayWorker {
   /// Whether the worker's last step made a claim, so that it can wait for the store's next commit. The store reports
   /// all commits since the last claim. So for a worker that does not claim, because its route is paused or down, such a
   /// wait would return at once, again and again.
-  std::atomic<bool> hears_commits{false};
+  std::atomic<bool> wakes_on_commits{false};
   std::atomic<bool> is_held{false};  ///< `waybill resume` or `waybill try` may give it work.
   bool at_rest{false};               ///< No lease that runs out can bring it work.
   std::uint64_t alarms_seen{0};      ///< WakeUps::alarms() when its last step began.

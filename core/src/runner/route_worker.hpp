@@ -1,4 +1,5 @@
 #pragma once
+// The kind of worker that claims, delivers and records the events of a route.
 
 #include "runner/delivery_thread.hpp"
 #include "runner/relay_worker.hpp"
@@ -14,7 +15,8 @@ class RouteWorker final : public RelayWorker {
               RelayOptions options, ITelemetry& telemetry, const LogSink& log)
       : RelayWorker(place, std::move(store)),
         telemetry_(telemetry),
-        relay_(*repository, std::move(routes), with_thread(std::move(options)), random_source(), telemetry, log) {}
+        relay_(*repository, std::move(routes), with_delivery_thread(std::move(options)), random_source(), telemetry,
+               log) {}
 
   StepResult step() override {
     StepResult result = relay_.step();
@@ -26,7 +28,7 @@ class RouteWorker final : public RelayWorker {
   std::optional<Duration> step_due_in() override { return relay_.step_due_in(); }
   void look_everywhere() override { relay_.look_everywhere(); }
   bool is_settled() override { return relay_.settled(); }
-  void end_deliveries() override { deliveries_.end(); }
+  void end_deliveries() override { delivery_thread_.end(); }
   [[nodiscard]] bool is_any_down() const override {
     return std::any_of(routes().begin(), routes().end(), [](const Route& route) {
       const DestinationState state = route.gate->state();
@@ -43,20 +45,20 @@ class RouteWorker final : public RelayWorker {
   [[nodiscard]] std::string_view name() const noexcept override { return "relay"; }
   [[nodiscard]] std::span<const Route> routes() const noexcept override { return relay_.routes(); }
   std::vector<Token> in_flight() override { return relay_.in_flight().tokens(); }
-  [[nodiscard]] bool is_delivering() const override { return deliveries_.is_busy(); }
-  [[nodiscard]] Duration blocked_for() const noexcept override { return deliveries_.blocked_for(); }
+  [[nodiscard]] bool is_delivering() const override { return delivery_thread_.is_busy(); }
+  [[nodiscard]] Duration blocked_for() const noexcept override { return delivery_thread_.blocked_for(); }
 
  private:
-  /// Returns the options with the settings that let the relay deliver on `deliveries_`.
-  RelayOptions with_thread(RelayOptions options) {
-    options.on_work = [this] { deliveries_.notify(); };
+  /// Returns the options with the settings that let the relay deliver on `delivery_thread_`.
+  RelayOptions with_delivery_thread(RelayOptions options) {
+    options.on_work = [this] { delivery_thread_.notify(); };
     options.stopwatch = steady_time;
     return options;
   }
 
   ITelemetry& telemetry_;
   Relay relay_;
-  DeliveryThread deliveries_{relay_};
+  DeliveryThread delivery_thread_{relay_};
 };
 
 }  // namespace waybill

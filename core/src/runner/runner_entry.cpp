@@ -1,3 +1,6 @@
+// Registers a RelayRunner in the store's list of relays, and removes it at the end. Write-once relays read that list to
+// find out whether another relay may take the same events.
+
 #include "runner/runner_entry.hpp"
 
 #include "runner/predecessors.hpp"
@@ -35,11 +38,12 @@ RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, 
   free_partitions_of_dead_relays(store_, log_);
   if (registration_.must_be_listed()) sign();
   follows_write_once_ = finds_write_once_relays(store_, registration_);
-  set_rival_search([this](IEventRepository& own) { return registration_.yields_to_conflicting_relay(own, log_); });
+  set_conflicting_relay_search(
+      [this](IEventRepository& own) { return registration_.yields_to_conflicting_relay(own, log_); });
 }
 
 RunnerEntry::~RunnerEntry() {
-  set_rival_search({});
+  set_conflicting_relay_search({});
   try {
     registration_.leave(store_);
   } catch (const std::exception&) {
@@ -52,7 +56,7 @@ void RunnerEntry::sign() try { (void)registration_.sign(store_, {}); } catch (co
     log_(LogLevel::warning, "showing this relay to others: " + last_warning_);
 }
 
-void RunnerEntry::set_rival_search(std::function<bool(IEventRepository&)> search) {
+void RunnerEntry::set_conflicting_relay_search(std::function<bool(IEventRepository&)> search) {
   if (const WriteOnce* once = store_.write_once())
     once->shared().set_default_conflicting_relay_search(std::move(search));
 }

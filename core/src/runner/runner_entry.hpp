@@ -1,4 +1,5 @@
 #pragma once
+// The entry of a RelayRunner in the store's list of running relays.
 
 #include "control/relay_registration.hpp"
 #include "waybill/relay_runner.hpp"
@@ -24,7 +25,7 @@ class RunnerEntry {
 
  private:
   /// Sets the function by which a write-once store asks whether a conflicting relay runs.
-  void set_rival_search(std::function<bool(IEventRepository&)> search);
+  void set_conflicting_relay_search(std::function<bool(IEventRepository&)> search);
 
   IEventRepository& store_;
   LogSink log_;

@@ -1,3 +1,4 @@
+// Computes how many HTTP connections the webhooks that share one thread may have open together.
 // Shared connections may use half of the process's file descriptors, which leaves the rest to stores and other files.
 
 #include "waybill/detail/shared_connections.hpp"

@@ -1,4 +1,5 @@
 #pragma once
+// Lets the threads of one relay share its lease on partitions, by which several relays divide a store's events.
 
 #include <algorithm>
 #include <atomic>
@@ -23,31 +24,31 @@ class SharedPartitionLease {
   /// partitions are free by the time that its events are.
   SharedPartitionLease(const RunnerOptions& options, std::vector<std::shared_ptr<Gate>> gates,
                        std::function<void()> on_change, LogSink log)
-      : length_(options.relay.claim.lease * 2 / 3),
+      : lease_length_(options.relay.claim.lease * 2 / 3),
         gates_(std::move(gates)),
-        lease_(options.partition_group, options.partition_owner, length_, gates_.size(), steady_time),
+        lease_(options.partition_group, options.partition_owner, lease_length_, gates_.size(), steady_time),
         on_change_(std::move(on_change)),
         log_(std::move(log)) {}
 
   /// Returns the time between two renewals.
   [[nodiscard]] Duration interval() const noexcept {
-    return std::min<Duration>(length_ / 8, std::chrono::milliseconds{250});
+    return std::min<Duration>(lease_length_ / 8, std::chrono::milliseconds{250});
   }
   [[nodiscard]] Partitions held(std::size_t route) const {
-    return steady_time() < good_until_.load() ? lease_.held(route) : Partitions{0};
+    return steady_time() < partitions_usable_until_.load() ? lease_.held(route) : Partitions{0};
   }
 
   /// Returns true if the relay holds its whole share and nothing has changed. Throws StorageError.
   bool renew(IEventRepository& store) {
     const std::lock_guard lock(mutex_);
-    const std::vector<int> before = counts();
+    const std::vector<int> before = held_partition_counts();
     const Duration begun = steady_time();
     std::vector<PartitionLease::Demand> demands;
     const Timestamp now = store.now();
     for (const auto& gate : gates_) demands.push_back({gate->may_deliver(now), {0}, gate->next_time(now) <= now});
     const bool whole = lease_.renew_routes(store, demands);
-    good_until_ = begun + length_ / 2;
-    const std::vector<int> after = counts();
+    partitions_usable_until_ = begun + lease_length_ / 2;
+    const std::vector<int> after = held_partition_counts();
     if (after == before) return whole;
     const auto [fewest, most] = std::minmax_element(after.begin(), after.end());
     log_(LogLevel::info, "holds " + (*fewest == *most ? "" : std::to_string(*fewest) + " to ") + std::to_string(*most) +
@@ -82,19 +83,19 @@ class SharedPartitionLease {
 
  private:
   /// Returns how many partitions of each route the relay holds.
-  [[nodiscard]] std::vector<int> counts() const {
+  [[nodiscard]] std::vector<int> held_partition_counts() const {
     std::vector<int> all;
     for (std::size_t route = 0; route < gates_.size(); ++route) all.push_back(std::popcount(held(route).bits));
     return all;
   }
 
-  Duration length_;
+  Duration lease_length_;
   std::vector<std::shared_ptr<Gate>> gates_;
   PartitionLease lease_;
   std::function<void()> on_change_;
   LogSink log_;
   std::mutex mutex_;
-  std::atomic<Duration> good_until_{};
+  std::atomic<Duration> partitions_usable_until_{};
   WorkerStatus status_;
 };
 

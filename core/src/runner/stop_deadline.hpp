@@ -22,21 +22,21 @@ class StopDeadline {
   /// Of several deadlines, the earliest counts.
   void stop_within(Duration time) noexcept {
     const SteadyTime wanted = std::chrono::steady_clock::now() + time;
-    for (SteadyTime known = at_; wanted < known && !at_.compare_exchange_weak(known, wanted);) {
+    for (SteadyTime known = deadline_; wanted < known && !deadline_.compare_exchange_weak(known, wanted);) {
     }
   }
   /// Starts the deadline again from now, for a stop that came before any delivery could begin. It does nothing if there
   /// was no stop.
   void restart(Duration time) noexcept {
-    if (is_stopping()) at_ = std::chrono::steady_clock::now() + time;
+    if (is_stopping()) deadline_ = std::chrono::steady_clock::now() + time;
   }
 
   [[nodiscard]] bool is_stopping() const noexcept { return at() != SteadyTime::max(); }
   [[nodiscard]] bool has_passed() const noexcept { return std::chrono::steady_clock::now() >= at(); }
-  [[nodiscard]] SteadyTime at() const noexcept { return at_; }
+  [[nodiscard]] SteadyTime at() const noexcept { return deadline_; }
 
  private:
-  std::atomic<SteadyTime> at_{SteadyTime::max()};
+  std::atomic<SteadyTime> deadline_{SteadyTime::max()};
 };
 
 }  // namespace waybill

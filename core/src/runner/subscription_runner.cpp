@@ -20,7 +20,7 @@ class SubscriptionWorker final : public RelayWorker {
                      ITelemetry& telemetry, LogSink log)
       : RelayWorker(0, detail::with_limited_transactions(std::move(store), options.subscriptions.relay.claim.lease)),
         tables_(subscribed::tables_of(*repository)),
-        idle_(idle),
+        idle_workers_(idle),
         most_threads_(options.most_threads),
         relay_(*repository, completed(std::move(options.subscriptions)), random_source(), telemetry, std::move(log)) {
     if (most_threads_ == 0) throw ConfigError("subscriptions need at least one thread");
@@ -39,8 +39,8 @@ class SubscriptionWorker final : public RelayWorker {
     result.under_way = relay_.under_way();
     // A thread is busy for a moment after its last outcome. A step without room has not looked for further work.
     result.limited = result.limited || result.under_way > 0 || room == 0;
-    if (result.more || result.under_way > 0) idle_.note_activity();
-    if (idle_.pace().is_slow() && result.settled == 0) result.next_due = step.work_due;
+    if (result.more || result.under_way > 0) idle_workers_.note_activity();
+    if (idle_workers_.pace().is_slow() && result.settled == 0) result.next_due = step.work_due;
     return result;
   }
   StepResult finish() override {
@@ -81,20 +81,20 @@ class SubscriptionWorker final : public RelayWorker {
     const std::string unique = unique_owner();
     relay.claim.owner = relay.claim.owner.empty() ? unique : relay.claim.owner + unique.substr(unique.rfind(':'));
     relay.stopwatch = steady_time;
-    relay.on_outcomes = [this] { idle_.note_outcomes(*this); };
+    relay.on_outcomes = [this] { idle_workers_.note_outcomes(*this); };
     return options;
   }
 
   ISubscriptionTables& tables_;
-  IdleWorkers& idle_;
+  IdleWorkers& idle_workers_;
   std::size_t most_threads_;
   SubscriptionRelay relay_;
-  DeliveryPool pool_{[this] { idle_.note_outcomes(*this); }};
+  DeliveryPool pool_{[this] { idle_workers_.note_outcomes(*this); }};
   Duration batching_wait_{0};
   bool is_finishing_{false};
 };
 
-RunnerOptions options_of_loop(const SubscriptionRunnerOptions& given) {
+RunnerOptions to_runner_options(const SubscriptionRunnerOptions& given) {
   RunnerOptions options;
   options.relay.claim.lease = given.subscriptions.relay.claim.lease;
   options.relay.recovery_interval = Duration{0};  // A step knows when the leases of other relays end.
@@ -114,7 +114,7 @@ class SubscriptionRunner::Impl : public Runner {
 
 SubscriptionRunner::SubscriptionRunner(std::unique_ptr<IEventRepository> store, SubscriptionRunnerOptions options,
                                        ITelemetry& telemetry, LogSink log)
-    : impl_(std::make_unique<Impl>(nullptr, nullptr, options_of_loop(options), telemetry, log)) {
+    : impl_(std::make_unique<Impl>(nullptr, nullptr, to_runner_options(options), telemetry, log)) {
   std::function<void()> on_error = std::move(options.on_error);
   impl_->adopt(std::make_unique<SubscriptionWorker>(std::move(store), std::move(options), impl_->idle_workers(),
                                                     telemetry, std::move(log)),

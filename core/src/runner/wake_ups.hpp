@@ -16,27 +16,29 @@ namespace waybill {
 /// Both are counted, so that a worker also notices those that came before it began to wait.
 class WakeUps {
  public:
-  /// One wait of one worker. `hears_commits` says that the worker is able to claim, so that a commit may bring it work.
+  /// One wait of one worker. `wakes_on_commits` says that the worker is able to claim, so that a commit may bring it
+  /// work.
   struct Sleeper {
     std::size_t worker;
-    bool hears_commits;
+    bool wakes_on_commits;
     std::uint64_t alarms_seen;
     std::uint64_t commits_seen;
   };
 
   /// A worker reads this before it claims, and gives it to begin_wait() afterwards.
-  [[nodiscard]] std::uint64_t alarms() const noexcept { return alarms_; }
-  [[nodiscard]] Sleeper begin_wait(std::size_t worker, bool hears_commits, std::uint64_t alarms_seen) const noexcept {
-    return {worker, hears_commits, alarms_seen, commits_};
+  [[nodiscard]] std::uint64_t alarms() const noexcept { return alarm_count_; }
+  [[nodiscard]] Sleeper begin_wait(std::size_t worker, bool wakes_on_commits,
+                                   std::uint64_t alarms_seen) const noexcept {
+    return {worker, wakes_on_commits, alarms_seen, commit_count_};
   }
   [[nodiscard]] bool is_woken(const Sleeper& one) const noexcept {
-    return alarms_ != one.alarms_seen || (one.hears_commits && commits_ != one.commits_seen);
+    return alarm_count_ != one.alarms_seen || (one.wakes_on_commits && commit_count_ != one.commits_seen);
   }
 
   /// Makes the worker the watcher if there is none, or if it hears commits and the watcher does not. Returns whether
   /// it is the watcher now.
   [[nodiscard]] bool try_to_watch(const Sleeper& one) noexcept {
-    if (!watcher_ || (one.hears_commits && !watcher_->hears_commits)) watcher_ = one;
+    if (!watcher_ || (one.wakes_on_commits && !watcher_->wakes_on_commits)) watcher_ = one;
     return is_watcher(one);
   }
   [[nodiscard]] bool is_watcher(const Sleeper& one) const noexcept { return watcher() == one.worker; }
@@ -44,24 +46,24 @@ class WakeUps {
     return watcher_ ? std::optional(watcher_->worker) : std::nullopt;
   }
   /// Returns how often a watcher has left. When it changes, each sleeper must ask is_woken() and try_to_watch() again.
-  [[nodiscard]] std::uint64_t handovers() const noexcept { return handovers_; }
+  [[nodiscard]] std::uint64_t handovers() const noexcept { return watcher_change_count_; }
 
   /// Returns true if the worker was the watcher, so that the sleepers must be notified.
   [[nodiscard]] bool end_wait(const Sleeper& one, bool saw_commit) noexcept {
     if (!is_watcher(one)) return false;
     watcher_.reset();
-    ++handovers_;
-    if (saw_commit) ++commits_;
+    ++watcher_change_count_;
+    if (saw_commit) ++commit_count_;
     return true;
   }
 
-  void raise_alarm() noexcept { ++alarms_; }
+  void raise_alarm() noexcept { ++alarm_count_; }
 
  private:
   std::optional<Sleeper> watcher_;
-  std::uint64_t handovers_{0};
-  std::uint64_t commits_{0};
-  std::uint64_t alarms_{0};
+  std::uint64_t watcher_change_count_{0};
+  std::uint64_t commit_count_{0};
+  std::uint64_t alarm_count_{0};
 };
 
 }  // namespace waybill

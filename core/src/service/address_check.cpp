@@ -1,3 +1,6 @@
+// Checks at startup that a destination's URL needs no field, such as `{topic}`, that the events for it never have. That
+// can happen with an existing table that has no column for the field.
+
 #include "service/address_check.hpp"
 
 #include <algorithm>
@@ -8,7 +11,7 @@ namespace waybill {
 namespace {
 
 /// Returns an event that has every field that one of these events can have.
-Event fullest_event(const FixedFields& fixed) {
+Event event_with_all_possible_fields(const FixedFields& fixed) {
   const auto field = [](const std::optional<std::string>& value) {
     return value == "" ? std::nullopt : std::optional(value.value_or("any"));
   };
@@ -50,7 +53,7 @@ void detail::require_address(const std::string& destination, const FixedFields& 
                              const std::function<void(const Event&)>& check) {
   if (fixed.topic != "" && fixed.routing_key != "") return;
   try {
-    check(fullest_event(fixed));
+    check(event_with_all_possible_fields(fixed));
   } catch (const InvalidEvent& error) {
     throw ConfigError(destination + " can deliver no row of the table: " + error.what() +
                       ". Write {event_type} or a fixed name there, or give the field a column or a constant in the "

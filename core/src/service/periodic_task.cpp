@@ -1,3 +1,6 @@
+// Three helpers for background work: StopFlag is a sleep that a stop can end, PeriodicTask repeats a function on a
+// thread of its own, and ThrottledTask spaces out work according to how long it takes.
+
 #include "waybill/detail/periodic_task.hpp"
 
 #include "waybill/detail/threads.hpp"

@@ -1,3 +1,6 @@
+// Implements RelayService, which runs the routes, subscriptions, sources and maintenance of one or more stores until it
+// is stopped or has drained them.
+
 #include "waybill/relay_service.hpp"
 
 #include <algorithm>
@@ -25,28 +28,29 @@ class RelayService::Impl {
   }
   ~Impl() {
     stop(false);
-    if (background_.joinable()) background_.join();
+    if (background_thread_.joinable()) background_thread_.join();
     for (std::thread& thread : threads_) thread.join();
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
   void open(Until until) {
-    if (until_ == until) return;
-    if (until_) throw ConfigError("the service is open already, and open() has chosen whether it drains");
-    fill_pools(plans_);
+    if (run_until_ == until) return;
+    if (run_until_) throw ConfigError("the service is open already, and open() has chosen whether it drains");
+    open_shared_transports(plans_);
     if (has_one_unnamed_store()) supervisors_.front()->open(until == Until::drained);
-    until_ = until;
+    run_until_ = until;
   }
 
   /// Opens the service if nobody did, and refuses a second run.
   void begin() {
-    if (!until_) open(Until::stopped);
-    if (std::exchange(begun_, true)) throw ConfigError("a RelayService runs once; make a new one for the next run");
+    if (!run_until_) open(Until::stopped);
+    if (std::exchange(has_run_begun_, true))
+      throw ConfigError("a RelayService runs once; make a new one for the next run");
   }
 
   ServiceReport run() {
-    const bool drain = until_ == Until::drained;
+    const bool drain = run_until_ == Until::drained;
     has_one_unnamed_store() ? supervisors_.front()->run(drain) : run_on_threads(drain);
     for (const StorePlan& plan : plans_)
       for (const auto& destination : plan.destinations) destination->close_pool();
@@ -55,7 +59,7 @@ class RelayService::Impl {
 
   void run_in_background() {
     const std::lock_guard lock(mutex_);
-    background_ = detail::start_thread([this] {
+    background_thread_ = detail::start_thread([this] {
       RunResult result = run_and_log();
       const std::lock_guard at_end(mutex_);
       run_result_ = std::move(result);
@@ -65,7 +69,8 @@ class RelayService::Impl {
 
   ServiceReport wait() {
     std::unique_lock lock(mutex_);
-    if (!background_.joinable()) throw ConfigError("the service does not run in the background; call start() first");
+    if (!background_thread_.joinable())
+      throw ConfigError("the service does not run in the background; call start() first");
     changed_.wait(lock, [this] { return run_result_.has_value(); });
     if (run_result_->error) std::rethrow_exception(run_result_->error);
     return run_result_->report;
@@ -79,7 +84,7 @@ class RelayService::Impl {
   [[nodiscard]] const StoreSupervisor& supervisor(std::size_t store) const { return *supervisors_.at(store); }
 
   [[nodiscard]] bool hangs() const {
-    return begun_ &&
+    return has_run_begun_ &&
            any_state([](const State& state) { return state.phase != Phase::ended || state.report.summary.stuck; });
   }
 
@@ -90,7 +95,7 @@ class RelayService::Impl {
       for (const auto& [subscription, start] : plan.served.subscriptions) check_configured(subscription);
       require_addresses(plan, plan.served.fixed_fields);
     });
-    fill_pools(plans_);
+    open_shared_transports(plans_);
     for_each_plan([&](const StorePlan& plan) {
       if (plan.served.routes.empty()) return;
       const auto open_routes = [&](std::size_t only) { return plan.open_routes(only); };
@@ -218,15 +223,15 @@ class RelayService::Impl {
   const ServiceOptions options_;
   const Connectors connectors_;
   const std::vector<StorePlan> plans_;
-  std::optional<Until> until_;
-  bool begun_{false};
+  std::optional<Until> run_until_;
+  bool has_run_begun_{false};
   std::mutex mutex_;
   std::condition_variable changed_;
   std::optional<Moment> stop_deadline_;  ///< The deadline is set by the first stop.
   std::optional<RunResult> run_result_;
   std::vector<std::unique_ptr<StoreSupervisor>> supervisors_;
   std::vector<std::thread> threads_;
-  std::thread background_;
+  std::thread background_thread_;
 };
 
 RelayService::RelayService(ServiceOptions options, Connectors connectors)

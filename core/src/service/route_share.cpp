@@ -1,3 +1,6 @@
+// Watches one store's claims on routes whose destination it shares with other stores of the same service. So the
+// store's drain does not end too early, and the store learns of outages that another store has found.
+
 #include "service/route_share.hpp"
 
 #include <utility>
@@ -6,10 +9,10 @@
 
 namespace waybill {
 
-// A decorator of a worker's connection that reports claims and settlements to the RouteShare.
-class RouteShare::ClaimObserver final : public ForwardingRepository {
+// A decorator of a worker's connection that reports claims and settlements to the SharedRouteTracker.
+class SharedRouteTracker::ClaimObserver final : public ForwardingRepository {
  public:
-  ClaimObserver(std::unique_ptr<IEventRepository> store, RouteShare& share)
+  ClaimObserver(std::unique_ptr<IEventRepository> store, SharedRouteTracker& share)
       : ForwardingRepository(std::move(store)), share_(share) {}
 
   ClaimResult claim(const ClaimRequest& request) override {
@@ -29,19 +32,19 @@ class RouteShare::ClaimObserver final : public ForwardingRepository {
   }
 
  private:
-  RouteShare& share_;
+  SharedRouteTracker& share_;
 };
 
-RouteShare::RouteShare(const StorePlan& plan) : plan_(plan) {
+SharedRouteTracker::SharedRouteTracker(const StorePlan& plan) : plan_(plan) {
   for (std::size_t at = 0; at < plan.destinations.size(); ++at)
     if (plan.destinations[at]->is_shared()) shared_routes_.push_back({at});
 }
 
-std::unique_ptr<IEventRepository> RouteShare::watch(std::unique_ptr<IEventRepository> store) {
+std::unique_ptr<IEventRepository> SharedRouteTracker::watch(std::unique_ptr<IEventRepository> store) {
   return std::make_unique<ClaimObserver>(std::move(store), *this);
 }
 
-bool RouteShare::may_have_more() const {
+bool SharedRouteTracker::may_have_more() const {
   const std::lock_guard lock(mutex_);
   for (const SharedRoute& route : shared_routes_) {
     const Gate& gate = *plan_.gates[route.place];
@@ -50,7 +53,7 @@ bool RouteShare::may_have_more() const {
   return false;
 }
 
-bool RouteShare::has_availability_changed() {
+bool SharedRouteTracker::has_availability_changed() {
   const std::lock_guard lock(mutex_);
   bool changed = false;
   for (SharedRoute& route : shared_routes_) {
@@ -61,12 +64,12 @@ bool RouteShare::has_availability_changed() {
   return changed;
 }
 
-void RouteShare::note_settlement() {
+void SharedRouteTracker::note_settlement() {
   const std::lock_guard lock(mutex_);
   for (SharedRoute& route : shared_routes_) route.empty = false;
 }
 
-void RouteShare::note_claim(const ClaimRequest& request, const ClaimResult& result) {
+void SharedRouteTracker::note_claim(const ClaimRequest& request, const ClaimResult& result) {
   const std::lock_guard lock(mutex_);
   for (SharedRoute& route : shared_routes_)
     if (request.routes.at(route.place).take) route.empty = result.events.empty() && !result.more;

@@ -15,10 +15,10 @@ namespace waybill {
 ///
 /// When several stores deliver to one destination, a worker of another store may hold the gate, or may be the one to
 /// find that the destination is down. This store's runner would then end a drain too early, or never record the outage.
-class RouteShare {
+class SharedRouteTracker {
  public:
   /// The plan must outlive it.
-  explicit RouteShare(const StorePlan& plan);
+  explicit SharedRouteTracker(const StorePlan& plan);
 
   /// Wraps a worker's connection, so that this object sees its claims and settlements.
   [[nodiscard]] std::unique_ptr<IEventRepository> watch(std::unique_ptr<IEventRepository> store);

@@ -1,3 +1,7 @@
+// Lets several stores of one service deliver to the same destination within one limit of concurrent deliveries. A
+// worker waits for a "turn", which is the right to deliver one batch, or for a "slot", which is room for one delivery
+// of a sender. Both are given out in the order of arrival.
+
 #include "service/shared_destination.hpp"
 
 #include <algorithm>
@@ -18,7 +22,7 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
   ~SlotSharer() override {
     const std::lock_guard lock(shared_.mutex_);
     leave_queue();
-    free_slots(taken_);
+    free_slots(own_slots_taken_);
   }
   SlotSharer(const SlotSharer&) = delete;
   SlotSharer& operator=(const SlotSharer&) = delete;
@@ -30,15 +34,16 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
     ForwardingSender::advance(window, wait);
     std::unique_lock lock(shared_.mutex_);
     if (!shared_.slot_queue_.contains(ticket_)) return;
-    if (taken_ == 0 && !has_ended_one_)
-      called_.wait_for(lock, std::min<Duration>(wait, kInterruptLook), [this] { return woken_ || may_take(); });
+    if (own_slots_taken_ == 0 && !has_ended_one_)
+      wake_signal_.wait_for(lock, std::min<Duration>(wait, kInterruptLook),
+                            [this] { return woken_ || may_take_slot(); });
     woken_ = false;
-    if (may_take()) {
+    if (may_take_slot()) {
       lock.unlock();
       ForwardingSender::advance(window, Duration{0});
       lock.lock();
     }
-    const bool is_served = may_take();
+    const bool is_served = may_take_slot();
     leave_queue();
     if (is_served) ticket_ = 0;
   }
@@ -47,14 +52,14 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
     ForwardingSender::wake();
     const std::lock_guard lock(shared_.mutex_);
     woken_ = true;
-    called_.notify_one();
+    wake_signal_.notify_one();
   }
 
   void abandon() noexcept override {
     ForwardingSender::abandon();
     const std::lock_guard lock(shared_.mutex_);
     leave_queue();
-    free_slots(taken_);
+    free_slots(own_slots_taken_);
   }
 
  private:
@@ -93,22 +98,22 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
   /// and it has room, so that a broker gets many events at once.
   bool take_slot() {
     const std::lock_guard lock(shared_.mutex_);
-    if (!may_take()) {
-      if (ticket_ == 0) ticket_ = ++shared_.tickets_;
+    if (!may_take_slot()) {
+      if (ticket_ == 0) ticket_ = ++shared_.last_ticket_;
       shared_.slot_queue_.emplace(ticket_, this);
       return false;
     }
     ++shared_.slots_taken_;
-    if (++taken_ >= own_slots_ || !has_free_slot()) leave_queue();
+    if (++own_slots_taken_ >= own_slots_ || !has_free_slot()) leave_queue();
     if (!shared_.slot_queue_.contains(ticket_)) ticket_ = 0;
     return true;
   }
 
   // The caller of the following methods must hold the destination's mutex.
 
-  [[nodiscard]] bool has_free_slot() const { return shared_.slots_taken_ < shared_.workers_ * own_slots_; }
+  [[nodiscard]] bool has_free_slot() const { return shared_.slots_taken_ < shared_.worker_count_ * own_slots_; }
 
-  [[nodiscard]] bool may_take() const {
+  [[nodiscard]] bool may_take_slot() const {
     const auto& queue = shared_.slot_queue_;
     return has_free_slot() && (queue.empty() || (ticket_ != 0 && ticket_ <= queue.begin()->first));
   }
@@ -119,7 +124,7 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
 
   void free_slots(std::size_t count) {
     const bool were_all_taken = !has_free_slot();
-    taken_ -= count;
+    own_slots_taken_ -= count;
     shared_.slots_taken_ -= count;
     if (were_all_taken) wake_next_waiter();
   }
@@ -129,16 +134,16 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
     SlotSharer& next = *shared_.slot_queue_.begin()->second;
     if (&next == this) return;
     next.ForwardingSender::wake();
-    next.called_.notify_one();
+    next.wake_signal_.notify_one();
   }
 
   SharedDestination& shared_;
   const std::size_t own_slots_;
-  std::size_t taken_{0};
+  std::size_t own_slots_taken_{0};
   std::uint64_t ticket_{0};  ///< 0: it has not been refused a slot since it last got one.
   bool has_ended_one_{false};
   bool woken_{false};
-  std::condition_variable called_;
+  std::condition_variable wake_signal_;
 };
 
 // The transport of a worker whose destination is shared. It waits for a turn, and then delivers with its own transport
@@ -146,7 +151,7 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
 class SharedDestination::TurnTakingTransport final : public ITransport {
  public:
   TurnTakingTransport(SharedDestination& destination, std::unique_ptr<ITransport> own)
-      : destination_(destination), own_(std::move(own)) {}
+      : destination_(destination), own_transport_(std::move(own)) {}
 
   // The wait for a turn does not count against the budget, or contention would make deliveries time out and use up
   // attempts. The heartbeat extends the leases meanwhile.
@@ -157,7 +162,8 @@ class SharedDestination::TurnTakingTransport final : public ITransport {
     try {
       // If the destination went down during the wait, there is no need for every waiting worker to find that out.
       const bool went_down = !was_down && destination_.gate_->is_down();
-      std::vector<Outcome> outcomes = went_down ? untried(events) : (own_ ? own_ : lent)->deliver(events, budget);
+      std::vector<Outcome> outcomes =
+          went_down ? untried(events) : (own_transport_ ? own_transport_ : lent)->deliver(events, budget);
       destination_.give_back(std::move(lent));
       return outcomes;
     } catch (...) {
@@ -165,9 +171,11 @@ class SharedDestination::TurnTakingTransport final : public ITransport {
       throw;
     }
   }
-  [[nodiscard]] std::string finished() const override { return own_ ? own_->finished() : destination_.finished(); }
+  [[nodiscard]] std::string finished() const override {
+    return own_transport_ ? own_transport_->finished() : destination_.finished();
+  }
   [[nodiscard]] ISender* window_sender() override {
-    ISender* own = own_ ? own_->window_sender() : nullptr;
+    ISender* own = own_transport_ ? own_transport_->window_sender() : nullptr;
     if (own == nullptr || traits_of_scheme(destination_.route_.url).limits_own_calls) return own;
     if (!sharer_) sharer_ = std::make_unique<SlotSharer>(destination_, *own);
     return sharer_.get();
@@ -180,14 +188,14 @@ class SharedDestination::TurnTakingTransport final : public ITransport {
   }
 
   SharedDestination& destination_;
-  std::unique_ptr<ITransport> own_;
+  std::unique_ptr<ITransport> own_transport_;
   std::unique_ptr<SlotSharer> sharer_;
   std::uint64_t ticket_{0};
 };
 
 SharedDestination::SharedDestination(const RouteOptions& route, unsigned workers, Duration max_wait)
     : route_(route),
-      workers_(workers),
+      worker_count_(workers),
       max_wait_(max_wait),
       is_pooled_(traits_of_scheme(route.url).is_shared_by_stores),
       gate_(route.policy.make_gate()) {}
@@ -201,7 +209,7 @@ bool SharedDestination::serves(const RouteOptions& route) const {
 }
 
 void SharedDestination::add_store() {
-  if (++stores_ > 1 && traits_of_scheme(route_.url).serves_one_store)
+  if (++store_count_ > 1 && traits_of_scheme(route_.url).serves_one_store)
     throw ConfigError("route '" + route_.name() +
                       "' is that of several stores, but the positions and the replay of zmq+pub are those of one: give "
                       "each store a [[store.route]] with an address of its own, or use zmq+ack");
@@ -209,7 +217,8 @@ void SharedDestination::add_store() {
 
 void SharedDestination::fill_pool(const Open& open) {
   const std::lock_guard lock(mutex_);
-  while (is_shared() && free_.size() < workers_) free_.push_back(is_pooled_ ? open() : nullptr);
+  while (is_shared() && free_transports_.size() < worker_count_)
+    free_transports_.push_back(is_pooled_ ? open() : nullptr);
 }
 
 std::unique_ptr<ITransport> SharedDestination::connect(const Open& open_own) {
@@ -225,36 +234,36 @@ void SharedDestination::end_turns() {
 
 void SharedDestination::close_pool() {
   const std::lock_guard lock(mutex_);
-  free_.clear();
+  free_transports_.clear();
 }
 
 // Turns go by the order of arrival, so that a store with a backlog can't keep a quiet one out.
 bool SharedDestination::take_turn(std::uint64_t& ticket, PooledTransport& lent) {
   std::unique_lock lock(mutex_);
-  if (ticket == 0) ticket = ++tickets_;
-  queue_.insert(std::lower_bound(queue_.begin(), queue_.end(), ticket), ticket);
-  const auto is_next = [&] { return !free_.empty() && queue_.front() == ticket; };
+  if (ticket == 0) ticket = ++last_ticket_;
+  waiting_tickets_.insert(std::lower_bound(waiting_tickets_.begin(), waiting_tickets_.end(), ticket), ticket);
+  const auto is_next = [&] { return !free_transports_.empty() && waiting_tickets_.front() == ticket; };
   const bool has_turn = changed_.wait_for(lock, max_wait_, [&] { return ended_ || is_next(); }) && !ended_;
-  queue_.erase(std::lower_bound(queue_.begin(), queue_.end(), ticket));
+  waiting_tickets_.erase(std::lower_bound(waiting_tickets_.begin(), waiting_tickets_.end(), ticket));
   if (has_turn) {
     ticket = 0;
-    lent = std::move(free_.back());
-    free_.pop_back();
+    lent = std::move(free_transports_.back());
+    free_transports_.pop_back();
   }
-  if (!free_.empty()) changed_.notify_all();
+  if (!free_transports_.empty()) changed_.notify_all();
   return has_turn;
 }
 
 void SharedDestination::give_back(PooledTransport lent) {
   const std::lock_guard lock(mutex_);
-  free_.push_back(std::move(lent));
+  free_transports_.push_back(std::move(lent));
   changed_.notify_all();
 }
 
 // Only the idle transports are asked. One that is lent out is asked when its borrower's step ends.
 std::string SharedDestination::finished() const {
   const std::lock_guard lock(mutex_);
-  for (const PooledTransport& transport : free_)
+  for (const PooledTransport& transport : free_transports_)
     if (std::string why = transport->finished(); !why.empty()) return why;
   return {};
 }

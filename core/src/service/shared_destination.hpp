@@ -35,7 +35,7 @@ class SharedDestination {
   [[nodiscard]] bool serves(const RouteOptions& route) const;
   /// Registers one more store that delivers here. Throws ConfigError if the destination can't be shared.
   void add_store();
-  [[nodiscard]] bool is_shared() const noexcept { return stores_ > 1; }
+  [[nodiscard]] bool is_shared() const noexcept { return store_count_ > 1; }
   [[nodiscard]] const std::shared_ptr<Gate>& gate() const noexcept { return gate_; }
 
   /// Must precede any connect(). Does nothing when there is no pool to fill. Throws what `open` throws.
@@ -60,17 +60,17 @@ class SharedDestination {
   [[nodiscard]] std::string finished() const;
 
   const RouteOptions route_;
-  const unsigned workers_;
+  const unsigned worker_count_;
   const Duration max_wait_;
   const bool is_pooled_;
   const std::shared_ptr<Gate> gate_;
-  std::size_t stores_{0};
+  std::size_t store_count_{0};
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
-  std::vector<PooledTransport> free_;  ///< There is one for each turn that nobody has.
-  std::vector<std::uint64_t> queue_;   ///< The tickets of the workers that wait, in ascending order.
-  std::uint64_t tickets_{0};
+  std::vector<PooledTransport> free_transports_;  ///< There is one for each turn that nobody has.
+  std::vector<std::uint64_t> waiting_tickets_;    ///< The tickets of the workers that wait, in ascending order.
+  std::uint64_t last_ticket_{0};
   std::size_t slots_taken_{0};
   std::map<std::uint64_t, SlotSharer*> slot_queue_;  ///< The senders that wait for a slot, by their tickets.
   bool ended_{false};

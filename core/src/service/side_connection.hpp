@@ -24,7 +24,7 @@ class SideConnection {
   /// which there is one at a time. Throws StorageError if that can't be opened.
   void use(const std::function<void(IEventRepository&)>& work) {
     if (!try_lock_for(kMaxLockWait)) {
-      const std::lock_guard spare(spare_);
+      const std::lock_guard spare(temporary_connection_mutex_);
       return work(*store_.connect());
     }
     const std::lock_guard turn(*this, std::adopt_lock);
@@ -38,8 +38,8 @@ class SideConnection {
   }
   void unlock() {
     const std::lock_guard guard(mutex_);
-    is_taken_ = false;
-    freed_.notify_one();
+    is_locked_ = false;
+    lock_released_.notify_one();
   }
 
  private:
@@ -47,15 +47,15 @@ class SideConnection {
 
   [[nodiscard]] bool try_lock_for(Duration time) {
     std::unique_lock guard(mutex_);
-    return freed_.wait_for(guard, time, [this] { return !std::exchange(is_taken_, true); });
+    return lock_released_.wait_for(guard, time, [this] { return !std::exchange(is_locked_, true); });
   }
 
   const Store store_;
   const std::unique_ptr<IEventRepository> connection_;
-  std::mutex spare_;
+  std::mutex temporary_connection_mutex_;
   std::mutex mutex_;
-  std::condition_variable freed_;
-  bool is_taken_{false};
+  std::condition_variable lock_released_;
+  bool is_locked_{false};
 };
 
 }  // namespace waybill

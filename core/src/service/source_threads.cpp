@@ -1,3 +1,6 @@
+// Runs each source of a store (a broker's topic or queue, or a database's log) on a thread of its own, and keeps the
+// first error that ends one.
+
 #include "service/source_threads.hpp"
 
 #include <algorithm>
@@ -6,7 +9,7 @@
 
 namespace waybill {
 
-SourceThreads::SourceThreads(const StorePlan& plan, bool drain) : log_(plan.log), drain_(drain) {
+SourceThreads::SourceThreads(const StorePlan& plan, bool drain) : log_(plan.log), is_drain_(drain) {
   for (const Source& open : plan.served.sources)
     sources_.push_back(open({plan.served.store, plan.log, plan.options.wrap_store, drain}));
 }
@@ -17,18 +20,18 @@ SourceThreads::~SourceThreads() {
 }
 
 void SourceThreads::start(const std::function<void()>& on_error) {
-  running_ = sources_.size();
+  running_sources_ = sources_.size();
   for (const auto& source : sources_) source->prepare();
   for (const auto& source : sources_)
     threads_.push_back(detail::start_thread([this, &source = *source, on_error] {
       try {
         source.run();
-        --running_;
+        --running_sources_;
       } catch (...) {
-        --running_;
+        --running_sources_;
         if (!is_failure(std::current_exception())) return;
         std::unique_lock lock(mutex_);
-        if (!error_) error_ = std::current_exception();
+        if (!first_error_) first_error_ = std::current_exception();
         lock.unlock();
         on_error();
       }
@@ -40,7 +43,7 @@ bool SourceThreads::is_failure(const std::exception_ptr& error) const {
   try {
     std::rethrow_exception(error);
   } catch (const StorageError& of_store) {
-    if (drain_ || !is_stopped_ || !waiting_helps(of_store.code())) return true;
+    if (is_drain_ || !is_stopped_ || !waiting_helps(of_store.code())) return true;
     if (log_)
       log_(LogLevel::warning,
            std::string("a source stopped with messages neither stored nor acknowledged: ") + of_store.what());
@@ -58,7 +61,7 @@ void SourceThreads::stop() noexcept {
 std::exception_ptr SourceThreads::wait() {
   for (std::thread& thread : threads_) thread.join();
   threads_.clear();
-  return error_;
+  return first_error_;
 }
 
 void SourceThreads::finish() noexcept {

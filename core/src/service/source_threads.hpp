@@ -30,7 +30,7 @@ class SourceThreads {
   std::exception_ptr wait();
   /// Call it after wait(), when the deliveries have ended too.
   void finish() noexcept;
-  [[nodiscard]] bool is_any_running() const noexcept { return running_ > 0; }
+  [[nodiscard]] bool is_any_running() const noexcept { return running_sources_ > 0; }
   [[nodiscard]] std::vector<SourceStatus> status() const;
   /// Returns RelayOptions::may_deliver, which must not be called after the end of this object.
   [[nodiscard]] std::function<bool()> may_deliver() const;
@@ -39,13 +39,13 @@ class SourceThreads {
   [[nodiscard]] bool is_failure(const std::exception_ptr& error) const;
 
   LogSink log_;
-  bool drain_;
+  bool is_drain_;
   std::atomic<bool> is_stopped_{false};
-  std::atomic<std::size_t> running_{0};
+  std::atomic<std::size_t> running_sources_{0};
   std::vector<std::unique_ptr<IEventSource>> sources_;
   std::vector<std::thread> threads_;
   std::mutex mutex_;
-  std::exception_ptr error_;
+  std::exception_ptr first_error_;
 };
 
 }  // namespace waybill

@@ -1,3 +1,7 @@
+// Writes a running service's status into the store, where commands such as `waybill stats` read it: its entry in the
+// list of relays, the state of its routes, and their history. It also logs warnings about events that are blocked or
+// that match no route.
+
 #include "service/status_writer.hpp"
 
 #include <algorithm>
@@ -36,14 +40,14 @@ bool has_retained_log_changed(const SourceStatus& one, const SourceStatus& other
 StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
   if (!parts_.drains) return;
   // Most drains end before anybody could ask for their status, so these tasks start late.
-  for (ThrottledTask* task : {&registration_task_, &counting_, &history_, &holdup_search_})
+  for (ThrottledTask* task : {&registration_task_, &backlog_count_task_, &history_task_, &holdup_search_task_})
     task->want_in(std::chrono::seconds{2});
   if (parts_.registration.must_be_listed()) registration_task_.want_in(Duration{0});
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
   if (ThrottledTask at_once{Duration{0}}; parts_.spares_flash)
-    attempt(at_once, [&] {
+    run_and_log_errors(at_once, [&] {
       for (const SourceStatus& source : parts_.sources.status()) (void)forget_source(store, source.name);
     });
   register_relay(store);
@@ -55,15 +59,17 @@ void StatusWriter::open(IEventRepository& store) noexcept {
 // a write.
 void StatusWriter::note_store_error(const std::string& error) {
   const Duration now = steady_time();
-  failing_since_ = error.empty() ? std::nullopt : std::optional{failing_since_.value_or(now)};
-  const bool lasts = failing_since_ && now - *failing_since_ >= kLastingError;
+  store_failing_since_ = error.empty() ? std::nullopt : std::optional{store_failing_since_.value_or(now)};
+  const bool lasts = store_failing_since_ && now - *store_failing_since_ >= kLastingError;
   if (lasts == lasting_error_.empty()) registration_task_.want_in(Duration{0});
   lasting_error_ = lasts ? utf8::for_message(error, kLongestNotedError) : std::string{};
 }
 
 std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken) noexcept {
   if (woken)
-    for (ThrottledTask* task : {&states_, &counting_, &unroutable_, &other_relays_task_, &holdup_search_}) task->want();
+    for (ThrottledTask* task : {&route_states_task_, &backlog_count_task_, &unroutable_check_task_, &other_relays_task_,
+                                &holdup_search_task_})
+      task->want();
   watch_sources(store);
   register_relay(store);
   watch_expiries();
@@ -73,28 +79,32 @@ std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken
   write_history(store);
   // Check for conflicting relays. A relay that renews its entry reads the list anyway; any other reads it here, and
   // only after activity.
-  attempt(other_relays_task_, [&] {
+  run_and_log_errors(other_relays_task_, [&] {
     if (!parts_.registration.must_renew() && !parts_.routes.empty()) (void)parts_.registration.others(store);
   });
   warn_of_conflicts();
-  std::optional<Duration> wait = sooner(sooner(states_.wait(), unroutable_.wait()), holdup_search_.wait());
-  wait = sooner(wait, expiries_.wait());
-  if (failing_since_) wait = sooner(wait, kLastingError / 2);  // Nothing announces the end of an error.
+  std::optional<Duration> wait =
+      sooner(sooner(route_states_task_.wait(), unroutable_check_task_.wait()), holdup_search_task_.wait());
+  wait = sooner(wait, expiries_task_.wait());
+  if (store_failing_since_) wait = sooner(wait, kLastingError / 2);  // Nothing announces the end of an error.
   if (parts_.spares_flash) return wait;
   const std::optional<Duration> listing =
-      sooner(sooner(registration_task_.wait(), other_relays_task_.wait()), sources_.wait());
-  return parts_.routes.empty() ? listing : sooner(sooner(wait, listing), sooner(counting_.wait(), history_.wait()));
+      sooner(sooner(registration_task_.wait(), other_relays_task_.wait()), source_status_task_.wait());
+  return parts_.routes.empty()
+             ? listing
+             : sooner(sooner(wait, listing), sooner(backlog_count_task_.wait(), history_task_.wait()));
 }
 
 void StatusWriter::close(IEventRepository& store) noexcept {
   closing_ = true;
-  for (ThrottledTask* task : {&registration_task_, &states_, &counting_, &history_, &unroutable_})
+  for (ThrottledTask* task :
+       {&registration_task_, &route_states_task_, &backlog_count_task_, &history_task_, &unroutable_check_task_})
     task->want_in(Duration{0});
   last_warning_.clear();
   write_route_states(store);
   warn_unroutable(store);
   write_history(store);
-  attempt(registration_task_, [&] {
+  run_and_log_errors(registration_task_, [&] {
     // The sources are recorded before the relay leaves the list, so that no reader finds a source unread without
     // knowing since when.
     if (!parts_.plan.served.sources.empty()) remember_sources(store, parts_.sources.status(), true);
@@ -102,7 +112,7 @@ void StatusWriter::close(IEventRepository& store) noexcept {
   });
 }
 
-void StatusWriter::attempt(ThrottledTask& task, const std::function<void()>& work) noexcept {
+void StatusWriter::run_and_log_errors(ThrottledTask& task, const std::function<void()>& work) noexcept {
   if (closing_ && !last_warning_.empty()) return;  // A store that is away must not delay the end once for each task.
   try {
     task.run_if_due(work);
@@ -117,11 +127,11 @@ void StatusWriter::attempt(ThrottledTask& task, const std::function<void()>& wor
 // Adds or renews the relay's entry in the store's list of relays.
 void StatusWriter::register_relay(IEventRepository& store) noexcept {
   if (parts_.spares_flash && !parts_.registration.writes_once()) return;
-  attempt(registration_task_, [&] {
+  run_and_log_errors(registration_task_, [&] {
     written_sources_ = parts_.sources.status();
     if (parts_.registration.sign(store, listed_sources(written_sources_, store), lasting_error_)) {
       written_routes_.clear();  // Other relays keep only the routes of those that are listed.
-      states_.want();
+      route_states_task_.want();
     }
     if (!parts_.spares_flash && !written_sources_.empty()) remember_sources(store, written_sources_, false);
   });
@@ -131,7 +141,7 @@ void StatusWriter::register_relay(IEventRepository& store) noexcept {
 // Schedules a renewal of the relay's entry when a source's status has changed. An error is written at once. A lag waits
 // for the next regular renewal, except in a store in memory, where a write costs nothing.
 void StatusWriter::watch_sources(IEventRepository& store) noexcept {
-  attempt(sources_, [&] {
+  run_and_log_errors(source_status_task_, [&] {
     const std::vector<SourceStatus> sources = parts_.sources.status();
     for (std::size_t at = 0; at < written_sources_.size(); ++at) {
       const bool is_behind = sources[at].behind_for > Duration{0};
@@ -142,21 +152,21 @@ void StatusWriter::watch_sources(IEventRepository& store) noexcept {
       store.store_traits().is_in_memory ? registration_task_.want_in(Duration{0}) : registration_task_.want();
     }
   });
-  if (!parts_.plan.served.sources.empty()) sources_.want();
+  if (!parts_.plan.served.sources.empty()) source_status_task_.want();
 }
 
 // A stale backlog expires in many batches, and each must not cost a write of its own.
 void StatusWriter::watch_expiries() noexcept {
-  if (parts_.sampler.expired() != written_expiries_) expiries_.want();
-  attempt(expiries_, [&] {
+  if (parts_.sampler.expired() != written_expiries_) expiries_task_.want();
+  run_and_log_errors(expiries_task_, [&] {
     if (parts_.sampler.expired() == written_expiries_) return;
     written_routes_.clear();
-    states_.want();
+    route_states_task_.want();
   });
 }
 
 void StatusWriter::write_route_states(IEventRepository& store) noexcept {
-  attempt(states_, [&] {
+  run_and_log_errors(route_states_task_, [&] {
     std::vector<RouteState> routes = parts_.routes;
     bool changed = written_routes_.empty() || closing_;
     std::map<std::string, std::uint64_t> expiries = parts_.sampler.expired();
@@ -200,10 +210,10 @@ void StatusWriter::write_history(IEventRepository& store) noexcept {
   if (parts_.spares_flash || parts_.routes.empty()) return;
   const auto keep = [this](const RouteSamples& samples) {
     for (const auto& [pattern, sample] : samples) unwritten_samples_[pattern].add(sample);
-    if (!samples.empty()) history_.want();
+    if (!samples.empty()) history_task_.want();
   };
   keep(parts_.sampler.take());
-  attempt(counting_, [&] {
+  run_and_log_errors(backlog_count_task_, [&] {
     const RouteFilter filter = filter_of(parts_.routes);
     StoreCounts rows;
     if (parts_.registration.writes_once()) rows.unwritten = count_unwritten(store).events;
@@ -211,48 +221,48 @@ void StatusWriter::write_history(IEventRepository& store) noexcept {
                           ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
                           : store.backlog_by_channel();
     const std::vector<std::uint64_t> counts = backlog_by_route(rows, filter);
-    if (std::exchange(backlog_, counts) != counts || !unwritten_samples_.empty())
+    if (std::exchange(backlog_by_route_, counts) != counts || !unwritten_samples_.empty())
       keep(backlog_samples(parts_.routes, counts));
   });
   // Samples that fail are dropped: a part of them may have been written.
-  attempt(history_, [&] { add_to_history(store, store.now(), std::exchange(unwritten_samples_, {})); });
+  run_and_log_errors(history_task_, [&] { add_to_history(store, store.now(), std::exchange(unwritten_samples_, {})); });
   // If all routes are paused or down, no worker claims, so nothing wakes this writer for new events. Count on a timer
   // then.
   const auto is_shut = [](const auto& gate) { return gate->is_paused() || gate->is_down(); };
-  if (std::all_of(parts_.plan.gates.begin(), parts_.plan.gates.end(), is_shut) && !counting_.wait())
-    counting_.want_in(kByMinute.step);
+  if (std::all_of(parts_.plan.gates.begin(), parts_.plan.gates.end(), is_shut) && !backlog_count_task_.wait())
+    backlog_count_task_.want_in(kByMinute.step);
 }
 
 void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
-  attempt(unroutable_, [&] {
+  run_and_log_errors(unroutable_check_task_, [&] {
     const RouteFilter routes = filter_of(parts_.routes);
     if (!parts_.plan.options.warn_of_unroutable || accepts_all(routes)) return;
     const std::uint64_t count = count_unroutable(store, routes);
     const bool is_logged = std::exchange(unroutable_logged_, count) == count;
     if (count > 0 && !(closing_ && is_logged))
-      parts_.plan.log(LogLevel::warning,
-                      admin::with_cure(admin::unroutable_problem(count, store.backlog_by_channel(), routes, false)));
+      parts_.plan.log(LogLevel::warning, admin::problem_text_with_advice(admin::unroutable_problem(
+                                             count, store.backlog_by_channel(), routes, false)));
   });
 }
 
 // Logs blocked events and stale leases. They need a search, because no delivery runs into them, whereas a destination
 // that is down or paused is logged when that happens.
 void StatusWriter::warn_of_holdups(IEventRepository& store) noexcept {
-  attempt(holdup_search_, [&] {
+  run_and_log_errors(holdup_search_task_, [&] {
     if (parts_.routes.empty()) return;
     std::vector<std::string> lasting;
     for (const Problem& one : admin::find_holdups(store, parts_.routes)) {
       const std::string& key = lasting.emplace_back(std::string{to_string(one.kind)} + one.name + one.holder);
-      if (std::find(holdups_.begin(), holdups_.end(), key) == holdups_.end())
-        parts_.plan.log(LogLevel::warning, admin::with_cure(one));
+      if (std::find(logged_holdup_keys_.begin(), logged_holdup_keys_.end(), key) == logged_holdup_keys_.end())
+        parts_.plan.log(LogLevel::warning, admin::problem_text_with_advice(one));
     }
-    holdups_ = std::move(lasting);
+    logged_holdup_keys_ = std::move(lasting);
   });
 }
 
 void StatusWriter::warn_of_conflicts() noexcept {
   ThrottledTask at_once{Duration{0}};
-  attempt(at_once, [&] {
+  run_and_log_errors(at_once, [&] {
     for (const std::string& conflict : parts_.registration.new_conflicts())
       parts_.plan.log(LogLevel::warning, conflict);
   });

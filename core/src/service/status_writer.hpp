@@ -48,7 +48,7 @@ class StatusWriter {
   void close(IEventRepository& store) noexcept;
 
  private:
-  void attempt(ThrottledTask& task, const std::function<void()>& work) noexcept;
+  void run_and_log_errors(ThrottledTask& task, const std::function<void()>& work) noexcept;
   void register_relay(IEventRepository& store) noexcept;
   void watch_sources(IEventRepository& store) noexcept;
   void watch_expiries() noexcept;
@@ -62,26 +62,26 @@ class StatusWriter {
   const Parts parts_;
   bool closing_{false};
   std::vector<RouteState> written_routes_;  ///< The routes as last written; empty when they have to be written again.
-  std::vector<std::uint64_t> backlog_;      ///< The last count of each route.
-  std::vector<SourceStatus> written_sources_;  ///< The sources as last written.
+  std::vector<std::uint64_t> backlog_by_route_;  ///< The last count of each route.
+  std::vector<SourceStatus> written_sources_;    ///< The sources as last written.
   RouteSamples unwritten_samples_;
   std::map<std::string, std::uint64_t> written_expiries_;  ///< RouteSampler::expired() as last written.
   std::string last_warning_;
   /// The steady time since which every update has found an error of the store.
-  std::optional<Duration> failing_since_;
+  std::optional<Duration> store_failing_since_;
   std::string lasting_error_;
   std::uint64_t unroutable_logged_{0};
   /// The keys of the problems that were logged and still last, so that each is logged once.
-  std::vector<std::string> holdups_;
+  std::vector<std::string> logged_holdup_keys_;
   ThrottledTask registration_task_{RelayRegistration::kRenewEvery};
-  ThrottledTask sources_{std::chrono::seconds{2}};
-  ThrottledTask states_{Duration{0}};
-  ThrottledTask expiries_{std::chrono::seconds{5}};
+  ThrottledTask source_status_task_{std::chrono::seconds{2}};
+  ThrottledTask route_states_task_{Duration{0}};
+  ThrottledTask expiries_task_{std::chrono::seconds{5}};
   ThrottledTask other_relays_task_{std::chrono::seconds{2}};
-  ThrottledTask counting_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
-  ThrottledTask history_{std::chrono::seconds{15}};
-  ThrottledTask holdup_search_{Pacing{200, std::chrono::seconds{5}, std::chrono::minutes{10}}};
-  ThrottledTask unroutable_{Pacing{100, std::chrono::minutes{1}, std::chrono::hours{1}}};
+  ThrottledTask backlog_count_task_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
+  ThrottledTask history_task_{std::chrono::seconds{15}};
+  ThrottledTask holdup_search_task_{Pacing{200, std::chrono::seconds{5}, std::chrono::minutes{10}}};
+  ThrottledTask unroutable_check_task_{Pacing{100, std::chrono::minutes{1}, std::chrono::hours{1}}};
 };
 
 }  // namespace waybill

@@ -1,3 +1,5 @@
+// Implements SteppedService, a relay service without threads that an application's tests advance step by step.
+
 #include "waybill/detail/stepped_service.hpp"
 
 #include <algorithm>
@@ -47,7 +49,8 @@ class SteppedService::Impl {
  public:
   Impl(ServiceOptions options, ITransport& destination)
       : options_(std::move(options)), connectors_{[this, &destination](const std::string&, const OpenContext&) {
-          return std::make_unique<BorrowedTransport>(destination, ruled_->plan().awaits_other_versions());
+          return std::make_unique<BorrowedTransport>(destination,
+                                                     plan_with_rules_->plan().leaves_unhandled_types_to_others());
         }} {
     follow_rules();
   }
@@ -66,25 +69,26 @@ class SteppedService::Impl {
  private:
   void follow_rules() {
     std::optional<std::string> note = store_->note(notes::kRules);
-    if (relay_ && note == rules_note_) return;
+    if (relay_ && note == stored_rules_text_) return;
     finish();
     relay_.reset();
-    const StorePlan& plan = ruled_.emplace(plan_, *store_).plan();
+    const StorePlan& plan = plan_with_rules_.emplace(plan_, *store_).plan();
     std::vector<Route> routes = plan.open_routes(0);
     routes.front().name = plan.served.routes.front().label;
     const auto no_jitter = [] { return 0.0; };
     relay_.emplace(*store_, std::move(routes), plan.runner_options().relay, no_jitter, *plan.served.telemetry);
-    rules_note_ = std::move(note);
+    stored_rules_text_ = std::move(note);
   }
 
   // A pass reads all events. As in a service, one may stay a little longer than its retention.
   void remove_old_events() {
-    const auto [archive_after, purge_after] = ruled_->plan().options.maintenance.retention;
+    const auto [archive_after, purge_after] = plan_with_rules_->plan().options.maintenance.retention;
     const std::optional<Duration> shortest = archive_after ? archive_after : purge_after;
     const Timestamp now = store_->now();
-    if (!shortest || std::chrono::abs(now - last_pass_) < std::min(*shortest / 10, RetentionCleanerOptions{}.every))
+    if (!shortest ||
+        std::chrono::abs(now - last_retention_pass_at_) < std::min(*shortest / 10, RetentionCleanerOptions{}.every))
       return;
-    last_pass_ = now;
+    last_retention_pass_at_ = now;
     if (purge_after) (void)store_->purge(now - *purge_after, SIZE_MAX);
     if (archive_after) (void)store_->archive(now - *archive_after, SIZE_MAX);
   }
@@ -94,10 +98,10 @@ class SteppedService::Impl {
   const StorePlan plan_{plan_stores(options_, connectors_).front()};
   const std::unique_ptr<IEventRepository> store_{plan_.served.store.connect()};
   OutageWatch outages_{{watched_route(plan_)}, plan_.log};
-  std::optional<std::string> rules_note_;
-  std::optional<RuledPlan> ruled_;
+  std::optional<std::string> stored_rules_text_;
+  std::optional<PlanWithStoreRules> plan_with_rules_;
   std::optional<Relay> relay_;
-  Timestamp last_pass_{};
+  Timestamp last_retention_pass_at_{};
 };
 
 SteppedService::SteppedService(ServiceOptions options, ITransport& destination)

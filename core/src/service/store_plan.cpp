@@ -1,3 +1,7 @@
+// Turns a service's options into a plan for each of its stores: the routes, their workers and gates (flow control and
+// rate limit), and the destinations that stores share. A plan then supplies the options and transports with which the
+// store's relay is opened.
+
 #include "service/store_plan.hpp"
 
 #include <algorithm>
@@ -33,10 +37,10 @@ const char* outcome_word(Outcome::Kind kind) {
 class LoggedTransport final : public ITransport {
  public:
   LoggedTransport(std::unique_ptr<ITransport> inner, std::string route, std::function<void(std::string_view)> debug)
-      : inner_(std::move(inner)), route_(std::move(route)), debug_(std::move(debug)) {}
+      : inner_(std::move(inner)), route_(std::move(route)), debug_log_(std::move(debug)) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
-    debug_(route_ + " is given " + counted(events.size(), "event"));
+    debug_log_(route_ + " is given " + counted(events.size(), "event"));
     std::vector<Outcome> outcomes = inner_->deliver(events, budget);
     for (std::size_t at = 0; at < std::min(events.size(), outcomes.size()); ++at) log(events[at], outcomes[at]);
     return outcomes;
@@ -60,7 +64,8 @@ class LoggedTransport final : public ITransport {
       ForwardingSender::end(delivery, std::move(outcome));
     }
     BegunEvent* logged(BegunEvent* begun) const {
-      if (begun != nullptr) transport_.debug_(transport_.route_ + " is given " + shown_number(begun->event->event_no));
+      if (begun != nullptr)
+        transport_.debug_log_(transport_.route_ + " is given " + shown_number(begun->event->event_no));
       return begun;
     }
 
@@ -68,15 +73,15 @@ class LoggedTransport final : public ITransport {
   };
 
   void log(const Event& event, const Outcome& outcome) const {
-    debug_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
-           counted(event.event_payload.size(), "byte") + ", attempt " +
-           std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
-           (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
+    debug_log_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
+               counted(event.event_payload.size(), "byte") + ", attempt " +
+               std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
+               (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
   }
 
   std::unique_ptr<ITransport> inner_;
   std::string route_;
-  std::function<void(std::string_view)> debug_;
+  std::function<void(std::string_view)> debug_log_;
   std::unique_ptr<Sender> sender_;
 };
 
@@ -108,7 +113,7 @@ bool takes_every_type(const RouteOptions& route) {
   return route.event_types.empty() || route.event_types.contains("*");
 }
 
-void limit_types(Gate& gate, const RouteOptions& route, const LogSink& log) {
+void restrict_to_handled_types(Gate& gate, const RouteOptions& route, const LogSink& log) {
   if (takes_every_type(route)) return;
   gate.take_only(route.event_types, [log, name = route.name()](const PausedEndpoint& one) {
     log(LogLevel::warning, name + " is unavailable for " + one.name + ": " + one.error);
@@ -125,7 +130,7 @@ void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestin
     known[same]->add_store();
     plan.destinations.push_back(known[same]);
     plan.gates.push_back(known[same]->gate()->with_own_pause());
-    limit_types(*plan.gates.back(), route, plan.log);
+    restrict_to_handled_types(*plan.gates.back(), route, plan.log);
   }
 }
 
@@ -233,9 +238,10 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
   return routes;
 }
 
-RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
+PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventQueries& store)
     : rules_(read_rules(store)),
-      options_(rules_.all().empty() ? std::nullopt : std::optional(options_by(rules_, given.options, given.log))),
+      options_(rules_.all().empty() ? std::nullopt
+                                    : std::optional(options_with_rules_applied(rules_, given.options, given.log))),
       plan_{options_ ? *options_ : given.options,
             given.connectors,
             given.served,
@@ -245,10 +251,10 @@ RuledPlan::RuledPlan(const StorePlan& given, IEventQueries& store)
             given.gates,
             given.listening,
             rules_} {
-  for (std::size_t at = 0; plan_.awaits_other_versions() && at < plan_.served.routes.size(); ++at)
+  for (std::size_t at = 0; plan_.leaves_unhandled_types_to_others() && at < plan_.served.routes.size(); ++at)
     if (RouteOptions& route = plan_.served.routes[at]; route.event_types.empty() && plan_.connectors.event_types_of) {
       route.event_types = plan_.connectors.event_types_of(route.url);
-      limit_types(*plan_.gates[at], route, plan_.log);
+      restrict_to_handled_types(*plan_.gates[at], route, plan_.log);
     }
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
@@ -284,7 +290,7 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
   return plans;
 }
 
-void fill_pools(const std::vector<StorePlan>& plans) {
+void open_shared_transports(const std::vector<StorePlan>& plans) {
   OpenContext context;
   context.log = plans.front().options.log;
   context.debug = plans.front().options.debug;

@@ -25,15 +25,15 @@ struct StorePlan {
   /// The destinations' gates, wrapped so that a pause applies to this store alone.
   std::vector<std::shared_ptr<Gate>> gates{};
   std::shared_ptr<void> listening{};  ///< The store's own warnings go to the log while this lives.
-  StoreRules rules{};                 ///< They are empty until RuledPlan has read them.
-  /// How transports reach the store. Each RuledPlan has its own, so that a restarted relay reads the store's origin
-  /// again.
+  StoreRules rules{};                 ///< They are empty until PlanWithStoreRules has read them.
+  /// How transports reach the store. Each PlanWithStoreRules has its own, so that a restarted relay reads the store's
+  /// origin again.
   detail::TransportStore transport_store{[store = served.store] { return store.connect(); }};
 
   /// Returns `store NAME: `, or nothing for a store without a name.
   [[nodiscard]] std::string prefix() const { return served.name.empty() ? "" : "store " + served.name + ": "; }
   /// Whether an event that this program has no handler for is left to another instance, as in a rolling deployment.
-  [[nodiscard]] bool awaits_other_versions() const { return rules.value("preset") == "production"; }
+  [[nodiscard]] bool leaves_unhandled_types_to_others() const { return rules.value("preset") == "production"; }
   /// Whether another store has one of its destinations too.
   [[nodiscard]] bool shares_a_route() const;
   [[nodiscard]] RunnerOptions runner_options() const;
@@ -52,12 +52,12 @@ struct StorePlan {
 
 /// A copy of a StorePlan with the store's present rules applied. Rules can change while a service runs, so each run
 /// makes a new one. It can't be copied, since its plan refers to its own options.
-class RuledPlan {
+class PlanWithStoreRules {
  public:
   /// The given plan must outlive this one. Throws StorageError.
-  RuledPlan(const StorePlan& given, IEventQueries& store);
-  RuledPlan(const RuledPlan&) = delete;
-  RuledPlan& operator=(const RuledPlan&) = delete;
+  PlanWithStoreRules(const StorePlan& given, IEventQueries& store);
+  PlanWithStoreRules(const PlanWithStoreRules&) = delete;
+  PlanWithStoreRules& operator=(const PlanWithStoreRules&) = delete;
 
   [[nodiscard]] const StorePlan& plan() const noexcept { return plan_; }
 
@@ -70,6 +70,6 @@ class RuledPlan {
 /// Both arguments must outlive the plans. Throws ConfigError.
 [[nodiscard]] std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connectors& connectors);
 /// Opens the transports that stores share. Throws what opening them throws.
-void fill_pools(const std::vector<StorePlan>& plans);
+void open_shared_transports(const std::vector<StorePlan>& plans);
 
 }  // namespace waybill

@@ -1,3 +1,7 @@
+// Opens, runs and closes everything that a service does for one store: the routes' workers, the subscriptions, the
+// sources, maintenance and the status writer. A run also ends when the store's rules change, so that a new one can
+// apply them.
+
 #include "service/store_service.hpp"
 
 #include <algorithm>
@@ -57,23 +61,23 @@ ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool w
 }  // namespace
 
 StoreService::StoreService(const StorePlan& given, bool drain)
-    : drain_(drain),
-      side_(std::make_shared<SideConnection>(given.served.store)),
-      ruled_(given, *store_),
-      plan_(ruled_.plan()),
+    : is_drain_(drain),
+      background_connection_(std::make_shared<SideConnection>(given.served.store)),
+      plan_with_rules_(given, *store_),
+      plan_(plan_with_rules_.plan()),
       traits_(store_->store_traits()),
       may_write_once_(store_->write_once_table() != nullptr && !plan_.served.routes.empty()),
       options_(plan_.runner_options()),
-      listed_(listed_relay(plan_, options_.relay.claim.owner, may_write_once_ && plan_.options.write_once)),
+      relay_list_entry_(listed_relay(plan_, options_.relay.claim.owner, may_write_once_ && plan_.options.write_once)),
       write_once_(open_write_once()),
       routes_(states_of(plan_.served.routes, plan_.options.ordering, plan_.options.dead_head)),
       sampler_(routes_, *plan_.served.telemetry),
       commands_(routes_, plan_.gates, plan_.log),
       outages_(watched_routes(plan_), plan_.log),
-      share_(plan_),
-      registration_(listed_, traits_, may_write_once_),
+      shared_route_tracker_(plan_),
+      registration_(relay_list_entry_, traits_, may_write_once_),
       sources_(plan_, drain),
-      writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
+      status_writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
   require_addresses(plan_, traits_.fixed_fields);
   subscriptions_ = subscriptions_of(plan_, sampler_, status_thread_, sources_);
@@ -83,29 +87,29 @@ StoreService::StoreService(const StorePlan& given, bool drain)
               "write-once works on Waybill's own table only; the events of this one are claimed as usual");
   // Only a server's connections are scarce. On SQLite, maintenance keeps its connection while it makes way for writers.
   const bool is_on_server = store_->care() != nullptr && store_->care()->can_doze();
-  const std::lock_guard turn(*side_);
+  const std::lock_guard turn(*background_connection_);
   maintenance_.emplace(given.options.maintenance, plan_.served.store, traits_, plan_.log, drain, plan_.rules,
-                       given.options.named, is_on_server ? side_ : nullptr);
+                       given.options.named, is_on_server ? background_connection_ : nullptr);
   // These two come last, so that a service that can't begin writes nothing.
   if (runner_) free_partitions_of_dead_relays(*store_, plan_.log);
-  writer_.open(*store_);
+  status_writer_.open(*store_);
   follows_write_once_ = may_write_once_ && finds_write_once_relays(*store_, registration_);
-  reading_rules_.run_if_due([] {});  // They have just been read.
+  rules_check_task_.run_if_due([] {});  // They have just been read.
   status_thread_.start([this](bool woken) { return update_status(woken); });
 }
 
 std::optional<Duration> StoreService::update_status(bool woken) noexcept {
-  writer_.note_store_error(store_error());
+  status_writer_.note_store_error(store_error());
   std::optional<Duration> wait;
   const auto update = [&](IEventRepository& store) {
-    wait = writer_.update(store, woken);
+    wait = status_writer_.update(store, woken);
     wait = sooner(wait, watch_rules(store, woken));
   };
   try {
-    side_->use(update);
+    background_connection_->use(update);
   } catch (const std::exception&) {
     // The server refuses a temporary connection, so wait for the shared one.
-    const std::lock_guard turn(*side_);
+    const std::lock_guard turn(*background_connection_);
     update(*store_);
   }
   return wait;
@@ -114,16 +118,16 @@ std::optional<Duration> StoreService::update_status(bool woken) noexcept {
 // Ends the run if the store's rules have changed. This needs no timer of its own: a commit to a SQLite file wakes the
 // status writer, and on a server the writer runs anyway to renew the relay's entry.
 std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool woken) noexcept {
-  if (drain_ || !runner_ || has_old_rules_) return std::nullopt;
-  if (woken || registration_.must_renew()) reading_rules_.want();
+  if (is_drain_ || !runner_ || have_rules_changed_) return std::nullopt;
+  if (woken || registration_.must_renew()) rules_check_task_.want();
   try {
     // read_rules() is not used here, because it would report a revoked privilege as a store without rules.
-    reading_rules_.run_if_due(
-        [&] { has_old_rules_ = StoreRules::from_note(store.note(notes::kRules).value_or("")) != plan_.rules; });
+    rules_check_task_.run_if_due(
+        [&] { have_rules_changed_ = StoreRules::from_note(store.note(notes::kRules).value_or("")) != plan_.rules; });
   } catch (const std::exception&) {
     return std::nullopt;  // The status writer tells what is wrong with the store.
   }
-  if (!has_old_rules_) return registration_.must_renew() ? std::nullopt : reading_rules_.wait();
+  if (!have_rules_changed_) return registration_.must_renew() ? std::nullopt : rules_check_task_.wait();
   plan_.log(LogLevel::info, "the store's rules have changed; the relay finishes what is under way, and follows them");
   stop_background_work(false);
   runner_->stop_within(std::chrono::days{365});  // Nobody waits for this end, so no delivery is cut short.
@@ -131,9 +135,9 @@ std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool 
 }
 
 std::optional<WriteOnce> StoreService::open_write_once() {
-  if (!listed_.write_once) return std::nullopt;
+  if (!relay_list_entry_.write_once) return std::nullopt;
   WriteOnceOptions options = plan_.write_once_options();
-  options.owner = listed_.partition_owner;
+  options.owner = relay_list_entry_.partition_owner;
   options.has_rival = [this](IEventRepository& store) {
     return registration_.yields_to_conflicting_relay(store, plan_.log);
   };
@@ -147,7 +151,7 @@ bool StoreService::have_waiting_types_changed() {
   for (std::size_t at = 0; at < plan_.gates.size(); ++at)
     waiting += plan_.served.routes[at].event_types.empty() ? LockedGate(*plan_.gates[at]).hanging().size()
                                                            : plan_.gates[at]->state().endpoints_paused;
-  return waiting_types_.exchange(waiting) != waiting;
+  return waiting_type_count_.exchange(waiting) != waiting;
 }
 
 std::unique_ptr<RelayRunner> StoreService::open_runner() {
@@ -159,17 +163,17 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
                                      " later than max_age says -> add time_zone=UTC, or your writers' zone, to the "
                                      "store's URL");
   RunnerOptions options = options_;
-  options.drain = drain_;
+  options.drain = is_drain_;
   options.lists_itself = false;
   options.relay.may_deliver = sources_.may_deliver();
   options.expects_events = [this] { return sources_.is_any_running(); };
-  if (!write_once_) options.partition_group = listed_.partition_group;
-  options.partition_owner = listed_.partition_owner;
+  if (!write_once_) options.partition_group = relay_list_entry_.partition_group;
+  options.partition_owner = relay_list_entry_.partition_owner;
   options.trust_wakeups = traits_.wakes_for_all_work;
   if (traits_.spares_flash) options.relay.record_within *= 4;
   options.steer = [this](IEventRepository& own) {
     subscriptions_->start_if_needed(own);
-    const bool availability_changed = share_.has_availability_changed();
+    const bool availability_changed = shared_route_tracker_.has_availability_changed();
     const bool has_work = outages_.look(own, steady_time());
     const bool has_types = have_waiting_types_changed();
     return commands_.follow(own) || availability_changed || has_work || has_types;
@@ -179,7 +183,8 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
     if (write_once_) store = write_once_->wrap(std::move(store));
-    return share_.watch(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store)) : std::move(store));
+    return shared_route_tracker_.watch(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store))
+                                                                : std::move(store));
   };
   auto runner = std::make_unique<RelayRunner>(
       connect, [this](std::size_t only) { return plan_.open_routes(only, write_once_); }, std::move(options), sampler_,
@@ -219,17 +224,17 @@ StoreReport StoreService::run() {
   StoreReport report;
   // A drain goes on without a source that fails, or one broker that is down would keep the others from being read.
   sources_.start([this] {
-    if (!drain_) stop(false);
+    if (!is_drain_) stop(false);
   });
   if (!runner_) sources_.wait();
   if (runner_) {
     if (follows_write_once_) follow_write_once_relays(plan_.served.store, registration_, stop_, plan_.log);
     subscriptions_->begin();
     report.summary = runner_->run();
-    report.dead_deliveries = subscriptions_->end(report.summary, drain_);
+    report.dead_deliveries = subscriptions_->end(report.summary, is_drain_);
   }
   sources_.stop();
-  error_ = sources_.wait();
+  source_error_ = sources_.wait();
   sources_.finish();
   report.sources = sources_.status();
   maintenance_->drained();
@@ -239,10 +244,10 @@ StoreReport StoreService::run() {
 std::optional<std::uint64_t> StoreService::close() {
   status_thread_.end();
   maintenance_->end();
-  const std::lock_guard turn(*side_);
+  const std::lock_guard turn(*background_connection_);
   if (write_once_) end_write_once();
   if (runner_) outages_.last_look(*store_);
-  writer_.close(*store_);
+  status_writer_.close(*store_);
   if (!runner_) return std::nullopt;
   try {
     const std::uint64_t depth = store_->backlog().depth();

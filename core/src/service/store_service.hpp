@@ -40,13 +40,13 @@ class StoreService {
   /// Ends the background work, writes the final status, and returns StoreReport::left.
   [[nodiscard]] std::optional<std::uint64_t> close();
   /// After run(): the exception that has ended a source, if one did.
-  [[nodiscard]] std::exception_ptr error() const { return error_; }
-  /// After a drain: see RouteShare::may_have_more().
-  [[nodiscard]] bool may_have_more() const { return share_.may_have_more(); }
+  [[nodiscard]] std::exception_ptr error() const { return source_error_; }
+  /// After a drain: see SharedRouteTracker::may_have_more().
+  [[nodiscard]] bool may_have_more() const { return shared_route_tracker_.may_have_more(); }
   /// After run(): whether it has ended because the store's rules have changed, so that a new service must go on.
-  [[nodiscard]] bool has_old_rules() const { return has_old_rules_; }
+  [[nodiscard]] bool have_rules_changed() const { return have_rules_changed_; }
 
-  [[nodiscard]] std::shared_ptr<SideConnection> side_connection() const { return side_; }
+  [[nodiscard]] std::shared_ptr<SideConnection> side_connection() const { return background_connection_; }
 
   void stop(bool now);
   /// Fills in all but the routes.
@@ -66,32 +66,33 @@ class StoreService {
   /// Stops maintenance, sources and subscriptions, but not the runner of the routes.
   void stop_background_work(bool now);
 
-  const bool drain_;
-  const std::shared_ptr<SideConnection> side_;
-  IEventRepository* const store_{&side_->get()};  ///< Once maintenance has begun, it needs the lock of `side_`.
-  const RuledPlan ruled_;
+  const bool is_drain_;
+  const std::shared_ptr<SideConnection> background_connection_;
+  IEventRepository* const store_{
+      &background_connection_->get()};  ///< Once maintenance has begun, it needs the lock of `background_connection_`.
+  const PlanWithStoreRules plan_with_rules_;
   const StorePlan& plan_;
   const StoreTraits traits_;
   const bool may_write_once_;  ///< The relay has routes, on a table that it or another relay could write once.
   const RunnerOptions options_;
-  const ListedRelay listed_;
+  const ListedRelay relay_list_entry_;
   const std::optional<WriteOnce> write_once_;
   const std::vector<RouteState> routes_;
   RouteSampler sampler_;
   CommandFollower commands_;
   OutageWatch outages_;
-  RouteShare share_;
+  SharedRouteTracker shared_route_tracker_;
   RelayRegistration registration_;
   SourceThreads sources_;
-  StatusWriter writer_;
-  ThrottledTask reading_rules_{std::chrono::seconds{5}};
-  std::atomic<bool> has_old_rules_{false};
-  std::atomic<std::size_t> waiting_types_{0};
+  StatusWriter status_writer_;
+  ThrottledTask rules_check_task_{std::chrono::seconds{5}};
+  std::atomic<bool> have_rules_changed_{false};
+  std::atomic<std::size_t> waiting_type_count_{0};
   PeriodicTask status_thread_;
   std::unique_ptr<SubscriptionService> subscriptions_;
   std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
-  std::exception_ptr error_;
+  std::exception_ptr source_error_;
   bool follows_write_once_{false};
   StopFlag stop_;
 };

@@ -1,3 +1,6 @@
+// Keeps a service running on one store. It retries with backoff while the store can't be opened, and starts a new
+// StoreService when the store's rules have changed.
+
 #include "service/store_supervisor.hpp"
 
 #include <utility>
@@ -12,19 +15,19 @@ void StoreSupervisor::open(bool drain) {
   service_ = std::move(opened);
   state_.phase = Phase::running;
   if (stop_.is_stopped()) service_->stop(false);
-  const bool had_failed = !std::exchange(failure_, {}).empty();
+  const bool had_failed = !std::exchange(last_open_error_, {}).empty();
   lock.unlock();
   backoff_.reset();
   if (had_failed) plan_.log(LogLevel::info, "it is open now");
 }
 
 void StoreSupervisor::run(bool drain) {
-  for (bool is_first = true; !try_once(drain, is_first); is_first = false) {
-    enter(Phase::waiting);
+  for (bool is_first = true; !try_to_open_and_serve(drain, is_first); is_first = false) {
+    enter_phase(Phase::waiting);
     if (!stop_.sleep(backoff_.next())) break;
-    enter(Phase::opening);
+    enter_phase(Phase::opening);
   }
-  enter(Phase::ended);
+  enter_phase(Phase::ended);
 }
 
 void StoreSupervisor::stop(bool now) {
@@ -51,7 +54,7 @@ StoreStatus StoreSupervisor::status() const {
   if (service_) {
     service_->describe(status);
   } else {
-    status.problem = failure_.empty() ? "not running" : failure_;
+    status.problem = last_open_error_.empty() ? "not running" : last_open_error_;
     status.total = state_.report.summary.total;
     status.sources = state_.report.sources;
   }
@@ -66,14 +69,14 @@ void StoreSupervisor::inspect(const std::function<void(IEventRepository&)>& read
   read(*plan_.served.store.connect());
 }
 
-void StoreSupervisor::enter(Phase phase) {
+void StoreSupervisor::enter_phase(Phase phase) {
   std::unique_lock lock(mutex_);
   state_.phase = phase;
   lock.unlock();
   on_change_();
 }
 
-bool StoreSupervisor::try_once(bool drain, bool is_first) {
+bool StoreSupervisor::try_to_open_and_serve(bool drain, bool is_first) {
   try {
     if (state().phase != Phase::running) open(drain);
     return serve(drain);
@@ -89,7 +92,7 @@ bool StoreSupervisor::try_once(bool drain, bool is_first) {
 bool StoreSupervisor::note_failure(const std::string& why, bool drain, bool is_fatal) {
   std::unique_lock lock(mutex_);
   const std::unique_ptr<StoreService> broken = std::move(service_);
-  const bool is_new_error = std::exchange(failure_, why) != why;
+  const bool is_new_error = std::exchange(last_open_error_, why) != why;
   if (is_fatal) state_.error = std::make_exception_ptr(ConfigError(plan_.prefix() + why));
   if (drain) state_.report.summary.store_error = why;
   lock.unlock();
@@ -110,7 +113,7 @@ bool StoreSupervisor::serve(bool drain) {
   state_.error = service_->error();
   lock.unlock();
   const std::optional<std::uint64_t> left = service_->close();
-  const bool has_more = drain ? service_->may_have_more() : service_->has_old_rules() && !stop_.is_stopped();
+  const bool has_more = drain ? service_->may_have_more() : service_->have_rules_changed() && !stop_.is_stopped();
   const bool goes_on = has_more && last.finished.empty() && last.store_error.empty() && !service_->error();
 
   std::unique_ptr<StoreService> ended;

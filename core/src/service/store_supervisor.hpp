@@ -42,10 +42,10 @@ class StoreSupervisor {
 
  private:
   /// These return false when the store is to be tried again.
-  [[nodiscard]] bool try_once(bool drain, bool is_first);
+  [[nodiscard]] bool try_to_open_and_serve(bool drain, bool is_first);
   [[nodiscard]] bool serve(bool drain);
   [[nodiscard]] bool note_failure(const std::string& why, bool drain, bool is_fatal);
-  void enter(Phase phase);
+  void enter_phase(Phase phase);
 
   const StorePlan& plan_;
   const std::function<void()> on_change_;
@@ -54,7 +54,7 @@ class StoreSupervisor {
 
   mutable std::mutex mutex_;
   State state_;
-  std::string failure_;  ///< Why the last try to open the store failed.
+  std::string last_open_error_;  ///< Why the last try to open the store failed.
   std::unique_ptr<StoreService> service_;
 };
 

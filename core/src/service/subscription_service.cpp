@@ -1,3 +1,5 @@
+// Runs the delivery to a store's subscriptions as part of a service, in parallel with the store's routes.
+
 #include "service/subscription_service.hpp"
 
 #include <algorithm>

@@ -1,3 +1,7 @@
+// Works out the state of each event's delivery to a subscription, for listings and statistics. It follows from the
+// event's "mark" (the record of which subscriptions got it), the subscription's queue, and its "held" deliveries, which
+// are those that have failed or must wait.
+
 #include "deliveries.hpp"
 
 #include <algorithm>
@@ -9,7 +13,7 @@
 namespace waybill::subscribed {
 namespace {
 
-bool may_be(const EventFilter& filter, Status status) {
+bool filter_allows_status(const EventFilter& filter, Status status) {
   if (status != Status::failed && (filter.dead == true || filter.min_retry_count > 0)) return false;
   if (is_final(status) && filter.due) return false;
   return filter.statuses.empty() ||
@@ -21,7 +25,7 @@ bool will_receive(Transaction& txn, const Definition& definition, const Event& e
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
   const bool may_catch_up = !is_new && definition.starts_before(event) && !is_withdrawn(event);
-  const Progress* progress = may_catch_up ? txn.progress(definition.id) : nullptr;
+  const SubscriptionProgress* progress = may_catch_up ? txn.progress(definition.id) : nullptr;
   const bool is_caught_up_with = progress != nullptr && progress->catch_up_to;
   if (is_new ? !definition.reaches(event) : !is_caught_up_with) return false;
   if (wants.members.empty() || !event.event_payload.empty()) return wants.wants(event);
@@ -31,7 +35,7 @@ bool will_receive(Transaction& txn, const Definition& definition, const Event& e
 
 }  // namespace
 
-Delivery delivery_of(const Held& row, const Progress* progress) {
+Delivery delivery_of(const Held& row, const SubscriptionProgress* progress) {
   using State = Delivery::State;
   Delivery delivery{.attempts = row.attempts, .reason = row.reason};
   if (row.due != Held::kNever) delivery.next_try = row.due;
@@ -104,7 +108,8 @@ std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<c
     if (one.start.from != SubscriptionStart::From::now) with_start.push_back(one.id);
   txn.load_progress(with_start);
   for (const Id id : with_start)
-    if (const Progress* progress = txn.progress(id); progress != nullptr && progress->catch_up_to) ids.insert(id);
+    if (const SubscriptionProgress* progress = txn.progress(id); progress != nullptr && progress->catch_up_to)
+      ids.insert(id);
   std::vector<const Definition*> found;
   for (const Definition& one : txn.catalog.all())
     if (ids.contains(one.id)) found.push_back(&one);
@@ -137,7 +142,7 @@ std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
   return counts;
 }
 
-void show_delivery(Event& event, const Delivery& delivery, const Subscription& subscription) {
+void overlay_delivery_state(Event& event, const Delivery& delivery, const Subscription& subscription) {
   using State = Delivery::State;
   DeliveryState state;
   switch (delivery.state) {
@@ -165,7 +170,7 @@ void show_delivery(Event& event, const Delivery& delivery, const Subscription& s
   static_cast<DeliveryState&>(event) = std::move(state);
 }
 
-bool fits_state(const EventFilter& filter, const Event& event, Timestamp now) {
+bool matches_state_conditions(const EventFilter& filter, const Event& event, Timestamp now) {
   const auto& statuses = filter.statuses;
   return (statuses.empty() || std::find(statuses.begin(), statuses.end(), event.publish_status) != statuses.end()) &&
          filter.dead.value_or(is_dead(event)) == is_dead(event) && (!filter.due || is_claimable(event, now)) &&
@@ -191,11 +196,11 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
   Tables& tables = txn.tables;
   DeliveryPage found;
   bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
-                  may_be(filter, Status::succeeded) || may_be(filter, Status::cancelled);
-  if (!by_event && may_be(filter, Status::pending)) {
+                  filter_allows_status(filter, Status::succeeded) || filter_allows_status(filter, Status::cancelled);
+  if (!by_event && filter_allows_status(filter, Status::pending)) {
     // Where the deliveries that no relay has queued yet can't be listed, deliveries_among() is asked about each event.
     if (!coming) coming = events_awaiting_fan_out(txn);
-    const Progress* progress = txn.progress(definition.id);
+    const SubscriptionProgress* progress = txn.progress(definition.id);
     by_event = coming->size() == kMaxAwaitingFanOut || (progress != nullptr && progress->catch_up_to);
   }
   if (by_event) {
@@ -208,12 +213,12 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
       return page.newest_first ? tables.is_before(b, a) : tables.is_before(a, b);
     };
     Ids ids = events_of(tables.held(definition.id, walk));
-    if (may_be(filter, Status::pending)) {
+    if (filter_allows_status(filter, Status::pending)) {
       for (const Tables::Queued& one : tables.queued(definition.id, walk)) ids.push_back(one.event);
       std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),
                    [&](Id id) { return !page.after_id || in_order(*page.after_id, id); });
     }
-    keep_first(ids, kRowsAtOnce, in_order);
+    keep_first_distinct(ids, kRowsAtOnce, in_order);
     if (ids.size() == kRowsAtOnce) found.next = ids.back();
     found.events = events_among(tables, without_state_conditions(filter), ids, false);
     if (page.newest_first) std::reverse(found.events.begin(), found.events.end());
@@ -222,9 +227,9 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
   const auto deliveries = deliveries_among(txn, definition, found.events, marks);
   for (Event& event : found.events)
     if (const auto one = deliveries.find(event.id); one != deliveries.end())
-      show_delivery(event, one->second, definition.subscription);
+      overlay_delivery_state(event, one->second, definition.subscription);
   std::erase_if(found.events, [&](const Event& event) {
-    return !deliveries.contains(event.id) || !fits_state(filter, event, txn.now);
+    return !deliveries.contains(event.id) || !matches_state_conditions(filter, event, txn.now);
   });
   return found;
 }

@@ -11,7 +11,7 @@ namespace waybill::subscribed {
 /// One transaction lists or changes at most this many deliveries.
 inline constexpr std::size_t kRowsAtOnce = 500;
 
-[[nodiscard]] Delivery delivery_of(const Held& row, const Progress* progress);
+[[nodiscard]] Delivery delivery_of(const Held& row, const SubscriptionProgress* progress);
 /// Returns by event id the deliveries that the subscription has or will get. `marks` are those of the events.
 [[nodiscard]] std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
                                                                 std::span<const Event> events, Marks& marks);
@@ -23,9 +23,9 @@ inline constexpr std::size_t kRowsAtOnce = 500;
 [[nodiscard]] std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn);
 
 /// Puts the state of the delivery in place of the event's own.
-void show_delivery(Event& event, const Delivery& delivery, const Subscription& subscription);
-/// Returns whether the state that show_delivery() has given the event matches the filter.
-[[nodiscard]] bool fits_state(const EventFilter& filter, const Event& event, Timestamp now);
+void overlay_delivery_state(Event& event, const Delivery& delivery, const Subscription& subscription);
+/// Returns whether the state that overlay_delivery_state() has given the event matches the filter.
+[[nodiscard]] bool matches_state_conditions(const EventFilter& filter, const Event& event, Timestamp now);
 [[nodiscard]] bool has_state_conditions(const EventFilter& filter);
 /// Returns the filter without its conditions on the state.
 [[nodiscard]] EventFilter without_state_conditions(EventFilter filter);
@@ -43,7 +43,7 @@ struct DeliveryPage {
 
 /// Call it when the store's clock has jumped from `before` to the transaction's time. Leases keep the time that they
 /// had left, and the jump adds to no delivery's age.
-void follow_step_forward(Transaction& txn, Timestamp before);
+void adjust_for_clock_jump(Transaction& txn, Timestamp before);
 /// Applies Lease::corrected() to the subscription's leases. `unstepped` is the time that the clock would show had it
 /// not been set forward, which is normally the present.
 void correct_leases(Transaction& txn, Id subscription, Timestamp unstepped);

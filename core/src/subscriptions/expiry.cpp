@@ -1,3 +1,6 @@
+// Ends the deliveries that have waited longer than their subscription's max_age. It also corrects the subscriptions'
+// leases and ages after the store's clock has been set.
+
 #include "expiry.hpp"
 
 #include <algorithm>
@@ -59,13 +62,13 @@ void Expiry::search(IEventRepository& store, Catalog& catalog) {
     if (std::none_of(catalog.all().begin(), catalog.all().end(), has_max_age)) return;
     for (const auto& [id, oldest] : txn.with_deliveries())
       if (const std::optional<Duration> max_age = max_age_of(catalog, id); max_age && oldest < txn.now - *max_age)
-        left_.insert(id);
+        subscriptions_to_expire_.insert(id);
   });
 }
 
 std::size_t Expiry::step(IEventRepository& store, Catalog& catalog) {
   // After an error it waits for the next search, so that one subscription can't fail every step.
-  const Id id = left_.extract(left_.begin()).value();
+  const Id id = subscriptions_to_expire_.extract(subscriptions_to_expire_.begin()).value();
   std::size_t expired = 0;
   bool has_more = false;
   write_txn(store, catalog, [&](Transaction& txn) {
@@ -75,21 +78,21 @@ std::size_t Expiry::step(IEventRepository& store, Catalog& catalog) {
     has_more = queued.size() == kRowsAtOnce || held.size() == kRowsAtOnce;
     expired = max_age ? expire_some(txn, id, *max_age, queued, held) : 0;
   });
-  if (has_more) left_.insert(id);
+  if (has_more) subscriptions_to_expire_.insert(id);
   return expired;
 }
 
 void correct_leases(Transaction& txn, Id subscription, Timestamp unstepped) {
-  const Progress* known = txn.progress(subscription);
+  const SubscriptionProgress* known = txn.progress(subscription);
   for (std::size_t at = 0; known != nullptr && at < known->leases.size(); ++at)
     if (const std::optional<Lease> corrected = known->leases[at].time.corrected({txn.now, unstepped}))
       txn.change_progress(subscription).leases[at].time = *corrected;
 }
 
-void follow_step_forward(Transaction& txn, Timestamp before) {
+void adjust_for_clock_jump(Transaction& txn, Timestamp before) {
   txn.load_all_progress();
   for (const Definition& one : txn.catalog.all()) correct_leases(txn, one.id, before);
-  txn.changed = txn.head.see_step(before, txn.now) || txn.changed;
+  txn.changed = txn.head.record_clock_jump(before, txn.now) || txn.changed;
 }
 
 }  // namespace waybill::subscribed

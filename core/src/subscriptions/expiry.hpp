@@ -17,12 +17,12 @@ class Expiry {
   /// Expires some deliveries of one subscription, and returns how many. Call it while has_work().
   std::size_t step(IEventRepository& store, Catalog& catalog);
 
-  [[nodiscard]] bool has_work() const noexcept { return !left_.empty(); }
+  [[nodiscard]] bool has_work() const noexcept { return !subscriptions_to_expire_.empty(); }
   /// Returns whether the subscription still has deliveries that are too old to be sent.
-  [[nodiscard]] bool awaits(Id subscription) const { return left_.contains(subscription); }
+  [[nodiscard]] bool awaits(Id subscription) const { return subscriptions_to_expire_.contains(subscription); }
 
  private:
-  std::set<Id> left_;
+  std::set<Id> subscriptions_to_expire_;
 };
 
 }  // namespace waybill::subscribed

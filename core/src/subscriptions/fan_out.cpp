@@ -1,3 +1,7 @@
+// Fan-out: queues a delivery of each new event for every subscription that wants it, and updates the queues when an
+// event is cancelled, restored or deleted. Each event that was handled gets a "mark", a record of which subscriptions
+// got it. The "tail" is the id up to which events were last read.
+
 #include "fan_out.hpp"
 
 #include <algorithm>
@@ -10,11 +14,11 @@ namespace waybill::subscribed {
 namespace {
 
 // These limit one transaction, because other writers may have to wait for it.
-constexpr std::size_t kFanOutEvents = 1000;
-constexpr std::size_t kFanOutBytes = 4U << 20;
-constexpr std::size_t kFanOutDeliveries = 10'000;
+constexpr std::size_t kMaxFanOutEvents = 1000;
+constexpr std::size_t kMaxFanOutBytes = 4U << 20;
+constexpr std::size_t kMaxFanOutDeliveries = 10'000;
 // fan_out() keeps at most this many ids for later calls. Further ones are forgotten, and found again later.
-constexpr std::size_t kMostFound = 100'000;
+constexpr std::size_t kMaxCarriedOverIds = 100'000;
 
 /// Collects the marks and the queued deliveries of one transaction, to write them with few statements.
 class FanOutWriter {
@@ -58,10 +62,10 @@ class FanOut {
   FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), ids_(ids) {}
 
   bool run() {
-    std::vector<Event> after_tail = tables_.events({}, {kFanOutEvents, false, txn_.head.tail, false});
+    std::vector<Event> after_tail = tables_.events({}, {kMaxFanOutEvents, false, txn_.head.tail, false});
     const Ids tail = ids_in(after_tail);
     if (!txn_.catalog.needs_payloads())
-      for (Event& event : after_tail) read_.emplace(event.id, std::move(event));
+      for (Event& event : after_tail) events_by_id_.emplace(event.id, std::move(event));
     add(tail);
     read_changed();
     std::size_t count = choose();
@@ -70,7 +74,7 @@ class FanOut {
     apply(done);
     advance_tail(done, tail);
     ids_.erase(ids_.begin(), ids_.begin() + static_cast<std::ptrdiff_t>(count));
-    return !ids_.empty() || tail.size() == kFanOutEvents || changed_.size() == kFanOutEvents;
+    return !ids_.empty() || tail.size() == kMaxFanOutEvents || changed_ids_.size() == kMaxFanOutEvents;
   }
 
  private:
@@ -92,24 +96,24 @@ class FanOut {
 
   void add(const Ids& ids) {
     ids_.insert(ids_.end(), ids.begin(), ids.end());
-    keep_first(ids_, kMostFound, txn_.by_id());
+    keep_first_distinct(ids_, kMaxCarriedOverIds, txn_.by_id());
   }
 
   void read_changed() {
-    changed_ = events_of(tables_.queued(Tables::kChanged, {kFanOutEvents}));
-    if (!changed_.empty()) add(changed_);
+    changed_ids_ = events_of(tables_.queued(Tables::kChanged, {kMaxFanOutEvents}));
+    if (!changed_ids_.empty()) add(changed_ids_);
   }
 
   /// Returns how many of the first ids fit into this transaction, and reads those.
   std::size_t choose() {
     constexpr std::size_t kFirstPart = 32;
-    const std::size_t most = std::min(ids_.size(), kFanOutEvents);
+    const std::size_t most = std::min(ids_.size(), kMaxFanOutEvents);
     std::size_t count = 0;
-    for (std::size_t deliveries = 0, bytes = 0; count < most && deliveries < kFanOutDeliveries && bytes < kFanOutBytes;
-         ++count) {
+    for (std::size_t deliveries = 0, bytes = 0;
+         count < most && deliveries < kMaxFanOutDeliveries && bytes < kMaxFanOutBytes; ++count) {
       const std::size_t part = txn_.catalog.needs_payloads() ? kFirstPart : std::max(kFirstPart, 4 * count);
-      if (!items_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
-      const EventPlan& item = items_.at(ids_[count]);
+      if (!plans_by_id_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
+      const EventPlan& item = plans_by_id_.at(ids_[count]);
       deliveries +=
           item.recipients.size() + item.lost_for.size() + item.withdrawn_for.size() + item.rescheduled_for.size();
       bytes += item.bytes;
@@ -120,35 +124,37 @@ class FanOut {
   void load(Tables::IdList ids) {
     Ids unread;
     for (const Id id : ids)
-      if (!read_.contains(id) && !items_.contains(id)) unread.push_back(id);
+      if (!events_by_id_.contains(id) && !plans_by_id_.contains(id)) unread.push_back(id);
     for (Event& event : events_among(tables_, {}, unread, txn_.catalog.needs_payloads()))
-      read_.emplace(event.id, std::move(event));
+      events_by_id_.emplace(event.id, std::move(event));
     Marks marks = marks_among(tables_, ids);
     for (const Id id : ids) {
-      const auto [place, is_first] = items_.try_emplace(id);
+      const auto [place, is_first] = plans_by_id_.try_emplace(id);
       if (!is_first) continue;
       EventPlan& item = place->second;
-      const auto event = read_.find(id);
+      const auto event = events_by_id_.find(id);
       const auto mark = marks.find(id);
-      item.has_old_mark =
-          mark != marks.end() && (event == read_.end() || !is_mark_of(mark->second, event->second, with_time_));
+      item.has_old_mark = mark != marks.end() && (event == events_by_id_.end() ||
+                                                  !is_mark_of(mark->second, event->second, fingerprints_create_time_));
       if (item.has_old_mark) item.lost_for = Recipients(mark->second).given();
-      if (event != read_.end())
-        compare(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second, item);
+      if (event != events_by_id_.end())
+        compare_with_mark(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second,
+                          item);
       else if (mark == marks.end())  // A delivery may have outlived its mark, so all queues are asked.
         for (const auto& [subscription, oldest] : with_deliveries()) item.lost_for.push_back(subscription);
     }
   }
 
   const std::map<Id, Timestamp>& with_deliveries() {
-    return with_deliveries_ ? *with_deliveries_ : with_deliveries_.emplace(txn_.with_deliveries());
+    return subscriptions_with_deliveries_ ? *subscriptions_with_deliveries_
+                                          : subscriptions_with_deliveries_.emplace(txn_.with_deliveries());
   }
 
-  void compare(Event event, std::string* mark, EventPlan& item) {
+  void compare_with_mark(Event event, std::string* mark, EventPlan& item) {
     item.is_new = mark == nullptr;
-    item.is_restored = !item.is_new && !is_offered(*mark, event, with_time_);
+    item.is_restored = !item.is_new && !is_offered(*mark, event, fingerprints_create_time_);
     if (item.is_new) {
-      item.mark = new_mark(event, with_time_);
+      item.mark = new_mark(event, fingerprints_create_time_);
       txn_.catalog.find_recipients(event, item.recipients);
       for (const Id subscription : item.recipients) Recipients(item.mark).add(subscription);
     } else if (item.is_restored) {
@@ -171,10 +177,10 @@ class FanOut {
   bool add_predecessors(std::size_t count) {
     std::vector<const Event*> events;
     for (const Id id : Tables::IdList(ids_.data(), count))
-      if (EventPlan& item = items_.at(id); item.event && !item.recipients.empty())
+      if (EventPlan& item = plans_by_id_.at(id); item.event && !item.recipients.empty())
         if (!std::exchange(item.has_predecessors_read, true)) events.push_back(&*item.event);
     if (events.empty()) return false;
-    add(tables_.unoffered_before(events, kMostFound));
+    add(tables_.unoffered_before(events, kMaxCarriedOverIds));
     read_changed();
     return true;
   }
@@ -186,7 +192,7 @@ class FanOut {
     std::map<Id, std::vector<const Event*>> awaited;
     FanOutWriter writer(txn_);
     for (const Id id : ids) {
-      EventPlan& item = items_.at(id);
+      EventPlan& item = plans_by_id_.at(id);
       if (item.has_old_mark) old_marks.push_back(id);
       for (const Id subscription : item.lost_for) lost[subscription].push_back(id);
       for (const Id subscription : item.withdrawn_for) withdrawn[subscription].push_back(id);
@@ -219,7 +225,8 @@ class FanOut {
     const auto is_left = [&](Id id) { return tables_.is_before(done.back(), id); };
     const auto first_left = std::find_if(tail.begin(), tail.end(), is_left);
     if (first_left != tail.begin()) txn_.head.tail = *std::prev(first_left);
-    const Tables::IdList followed(changed_.begin(), std::find_if(changed_.begin(), changed_.end(), is_left));
+    const Tables::IdList followed(changed_ids_.begin(),
+                                  std::find_if(changed_ids_.begin(), changed_ids_.end(), is_left));
     tables_.dequeue(Tables::kChanged, followed);
     txn_.changed = txn_.changed || first_left != tail.begin() || !followed.empty();
   }
@@ -228,11 +235,11 @@ class FanOut {
   Tables& tables_;
   Ids& ids_;                                                              ///< They are sorted and unique.
   const std::unordered_set<Id> requested_ids_{ids_.begin(), ids_.end()};  ///< The caller has found these.
-  bool with_time_{tables_.has_fixed_create_time()};
-  Ids changed_;
-  std::unordered_map<Id, Event> read_;
-  std::unordered_map<Id, EventPlan> items_;
-  std::optional<std::map<Id, Timestamp>> with_deliveries_;
+  bool fingerprints_create_time_{tables_.has_fixed_create_time()};
+  Ids changed_ids_;
+  std::unordered_map<Id, Event> events_by_id_;
+  std::unordered_map<Id, EventPlan> plans_by_id_;
+  std::optional<std::map<Id, Timestamp>> subscriptions_with_deliveries_;
 };
 
 /// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`.
@@ -265,14 +272,14 @@ void note_changed(Transaction& txn, Ids events) {
 }
 
 bool catch_up(Transaction& txn, const Definition& definition) {
-  const Progress* before = txn.progress(definition.id);
+  const SubscriptionProgress* before = txn.progress(definition.id);
   if (before == nullptr || !before->catch_up_to) return false;
   txn.given.insert(definition.id);
   EventFilter filter;
   if (definition.start.from == SubscriptionStart::From::time) filter.created_from = definition.start.time;
   const bool payloads =
       definition.start.from != SubscriptionStart::From::now && !definition.subscription.wants.members.empty();
-  const Page page{kFanOutEvents, false, before->caught, payloads, kFanOutBytes};
+  const Page page{kMaxFanOutEvents, false, before->caught, payloads, kMaxFanOutBytes};
   const std::vector<Event> events = txn.tables.events(filter, page);
   Ids unoffered;
   Marks marks = marks_of_offered(txn.tables, events, unoffered);
@@ -288,14 +295,14 @@ bool catch_up(Transaction& txn, const Definition& definition) {
       writer.add_recipient(definition.id, event, std::move(mark));
   }
   writer.save();
-  Progress& progress = txn.change_progress(definition.id);
+  SubscriptionProgress& progress = txn.change_progress(definition.id);
   const bool more = is_full(page, events);
   progress.caught = more ? std::optional(events.back().id) : std::nullopt;
   if (!more) progress.catch_up_to.reset();
   return more;
 }
 
-std::size_t queue_again(Transaction& txn, const Definition& definition, std::vector<Event> events) {
+std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition, std::vector<Event> events) {
   // They were read before the lock was taken, so upkeep may have removed some.
   const Ids ids = ids_in(events_among(txn.tables, {}, ids_in(events), false));
   const std::unordered_set<Id> remaining(ids.begin(), ids.end());

@@ -11,7 +11,7 @@
 //
 // The rule may be applied to any id at any time, so it only remains to make sure that no id is overlooked. A pending
 // event is found by its status (scans.hpp), and an event that a route has claimed is in the list of changed events. The
-// tail (Head::tail), the id up to which events were last read, only makes the usual case quick.
+// tail (SharedSubscriptionState::tail), the id up to which events were last read, only makes the usual case quick.
 
 #include "transaction.hpp"
 
@@ -29,6 +29,6 @@ void note_changed(Transaction& txn, Ids events);
 bool catch_up(Transaction& txn, const Definition& definition);
 
 /// Queues those of the events that the subscription wants, whether it had them or not. Returns how many.
-std::size_t queue_again(Transaction& txn, const Definition& definition, std::vector<Event> events);
+std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition, std::vector<Event> events);
 
 }  // namespace waybill::subscribed

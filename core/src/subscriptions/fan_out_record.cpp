@@ -1,3 +1,6 @@
+// Reads and edits the text of an event's fan-out record (its "mark"), which has a fingerprint of the event and lists
+// the subscriptions that got it. fan_out_record.hpp describes the format.
+
 #include "fan_out_record.hpp"
 
 #include <algorithm>

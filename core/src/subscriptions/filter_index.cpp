@@ -1,3 +1,6 @@
+// Matches an event against the filters of all subscriptions. Filters with an exact condition on a member of the payload
+// or headers are indexed by that value, and the matches of the others are cached.
+
 #include "filter_index.hpp"
 
 #include <algorithm>
@@ -10,7 +13,7 @@ std::vector<std::string> EventMembers::texts_of(const MemberMatch& member) {
   if (member.in_headers && !event_.event_headers) return {};
   std::string_view value = member.in_headers ? *event_.event_headers : event_.event_payload;
   for (const std::string& key : member.path) {
-    const auto [object, is_new] = objects_.try_emplace(value.data());
+    const auto [object, is_new] = parsed_objects_.try_emplace(value.data());
     if (is_new) object->second = json_fields(value, SIZE_MAX);
     const JsonFields& fields = object->second;
     const auto found = std::find_if(fields.rbegin(), fields.rend(), [&](const auto& one) { return one.first == key; });
@@ -51,18 +54,20 @@ void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
       continue;
     }
     const MemberMatch member{rarest->in_headers, rarest->path};
-    by_member_.try_emplace(member.to_string(), ByValue{member}).first->second.places[rarest->glob].push_back(at);
+    index_by_member_.try_emplace(member.to_string(), MemberValueIndex{member})
+        .first->second.places[rarest->glob]
+        .push_back(at);
   }
 }
 
-const FilterIndex::Places& FilterIndex::unindexed_matches(const std::vector<Definition>& definitions,
-                                                          const Event& event) {
+const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(const std::vector<Definition>& definitions,
+                                                                     const Event& event) {
   constexpr std::size_t kMostKinds = 20'000;
-  if (by_kind_.size() > kMostKinds) by_kind_.clear();
-  kind_.assign(event.publish_channel).append(1, '\0').append(event.event_type).append(1, '\0');
-  kind_.append(event.aggregate_type).append(1, '\0');
-  if (event.topic) kind_.append(*event.topic);
-  const auto [kind, is_new] = by_kind_.try_emplace(kind_);
+  if (matches_by_event_kind_.size() > kMostKinds) matches_by_event_kind_.clear();
+  event_kind_key_.assign(event.publish_channel).append(1, '\0').append(event.event_type).append(1, '\0');
+  event_kind_key_.append(event.aggregate_type).append(1, '\0');
+  if (event.topic) event_kind_key_.append(*event.topic);
+  const auto [kind, is_new] = matches_by_event_kind_.try_emplace(event_kind_key_);
   if (is_new)
     for (const std::size_t at : unindexed_)
       if (definitions[at].subscription.wants.wants_kind(event)) kind->second.push_back(at);
@@ -71,8 +76,8 @@ const FilterIndex::Places& FilterIndex::unindexed_matches(const std::vector<Defi
 
 std::vector<std::size_t> FilterIndex::matching(const std::vector<Definition>& definitions, const Event& event) {
   EventMembers members(event);
-  Places found = unindexed_matches(definitions, event);
-  for (const auto& [name, listed] : by_member_)
+  DefinitionIndexes found = unindexed_matches(definitions, event);
+  for (const auto& [name, listed] : index_by_member_)
     for (const std::string& text : members.texts_of(listed.member))
       if (const auto places = listed.places.find(text); places != listed.places.end())
         std::copy_if(places->second.begin(), places->second.end(), std::back_inserter(found),

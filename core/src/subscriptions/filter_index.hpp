@@ -22,7 +22,7 @@ class EventMembers {
 
  private:
   const EventContent& event_;
-  std::map<const char*, JsonFields> objects_;  ///< The key is where the object's text begins.
+  std::map<const char*, JsonFields> parsed_objects_;  ///< The key is where the object's text begins.
 };
 
 /// An index over the subscriptions' filters. Thread-compatible.
@@ -39,19 +39,20 @@ class FilterIndex {
   [[nodiscard]] std::vector<std::size_t> matching(const std::vector<Definition>& definitions, const Event& event);
 
  private:
-  using Places = std::vector<std::size_t>;
-  struct ByValue {
+  using DefinitionIndexes = std::vector<std::size_t>;
+  struct MemberValueIndex {
     MemberMatch member;  ///< Its glob is not used.
-    std::unordered_map<std::string, Places> places{};
+    std::unordered_map<std::string, DefinitionIndexes> places{};
   };
 
-  [[nodiscard]] const Places& unindexed_matches(const std::vector<Definition>& definitions, const Event& event);
+  [[nodiscard]] const DefinitionIndexes& unindexed_matches(const std::vector<Definition>& definitions,
+                                                           const Event& event);
 
-  std::map<std::string, ByValue> by_member_;
+  std::map<std::string, MemberValueIndex> index_by_member_;
   /// The definitions that have no exact condition to be indexed under.
-  Places unindexed_;
-  std::unordered_map<std::string, Places> by_kind_;
-  std::string kind_;
+  DefinitionIndexes unindexed_;
+  std::unordered_map<std::string, DefinitionIndexes> matches_by_event_kind_;
+  std::string event_kind_key_;
 };
 
 }  // namespace waybill::subscribed

@@ -1,3 +1,6 @@
+// Writes, reads and trims each subscription's history of delivery attempts. The history is lines of text, stored in two
+// "rings" of pages whose oldest page is overwritten: one for successes, and one for all other attempts.
+
 #include "history.hpp"
 
 #include <algorithm>
@@ -18,7 +21,7 @@ namespace {
 
 using AttemptResult = DeliveryAttempt::Result;
 
-constexpr std::size_t kAnswerBytes = 200;
+constexpr std::size_t kMaxAnswerBytes = 200;
 constexpr std::size_t kLongestEntry = 22;  // A distance of 20 digits, and the fingerprint.
 constexpr std::size_t kMostAttemptsShown = 50;
 
@@ -35,10 +38,10 @@ std::array<char, 2> history_fingerprint(const Event& event, bool with_time) {
 
 /// Returns the start of the answer as one line of valid UTF-8, cut between two characters.
 std::string start_of_answer(std::string_view answer) {
-  std::string start(answer.substr(0, kAnswerBytes + 4));
+  std::string start(answer.substr(0, kMaxAnswerBytes + 4));
   std::replace_if(
       start.begin(), start.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
-  return std::string(whole_characters(utf8::clip(start, kAnswerBytes).substr(0, kAnswerBytes)));
+  return std::string(whole_characters(utf8::clip(start, kMaxAnswerBytes).substr(0, kMaxAnswerBytes)));
 }
 
 std::optional<AttemptResult> attempt_result(Outcome::Kind kind) {
@@ -103,7 +106,7 @@ struct HistoryLine {
     }
   }
 
-  [[nodiscard]] bool names(Id event, std::array<char, 2> fingerprint) const {
+  [[nodiscard]] bool lists_event(Id event, std::array<char, 2> fingerprint) const {
     bool is_named = false;
     for_each_event([&](Id id, std::string_view letters) {
       is_named = id == event && letters == std::string_view{fingerprint.data(), fingerprint.size()};
@@ -121,8 +124,8 @@ void for_each_history_line(std::string_view page, Visit visit) {
 }
 
 Ids pages_of_ring(std::size_t ring) {
-  Ids numbers(kPagesOfRing);
-  std::iota(numbers.begin(), numbers.end(), static_cast<Id>(ring) * kPagesOfRing);
+  Ids numbers(kPagesPerRing);
+  std::iota(numbers.begin(), numbers.end(), static_cast<Id>(ring) * kPagesPerRing);
   return numbers;
 }
 
@@ -130,7 +133,7 @@ Ids pages_of_ring(std::size_t ring) {
 /// move to a page meanwhile, and are then seen twice instead of being missed.
 template <class Visit>
 void for_each_history_line(Transaction& txn, Id subscription, Visit visit) {
-  const Progress* progress = txn.progress(subscription);
+  const SubscriptionProgress* progress = txn.progress(subscription);
   for (std::size_t ring = 0; progress != nullptr && ring < progress->history.size(); ++ring) {
     for_each_history_line(progress->history[ring].lines, visit);
     for (const Tables::HistoryPage& page : txn.tables.history_pages(subscription, pages_of_ring(ring)))
@@ -144,7 +147,7 @@ void add_attempts(Transaction& txn, const Definition& definition, const Event& e
   const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
   std::map<std::int64_t, DeliveryAttempt> by_lease;
   for_each_history_line(txn, definition.id, [&](const HistoryLine& line, std::string_view /*text*/) {
-    if (line.names(event.id, fingerprint)) by_lease[line.lease] = line.attempt_at(definition.subscription.name);
+    if (line.lists_event(event.id, fingerprint)) by_lease[line.lease] = line.attempt_at(definition.subscription.name);
     if (by_lease.size() > kMostAttemptsShown) by_lease.erase(by_lease.begin());
   });
   for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
@@ -164,19 +167,19 @@ bool drop_old_lines(std::string& page, Timestamp before, std::optional<Timestamp
 using PagesBySubscription = std::map<Id, std::vector<Tables::HistoryPage>>;
 
 PagesBySubscription pages_in_ring(Tables& tables, const Ids& subscriptions, std::size_t ring) {
-  const Id first = static_cast<Id>(ring) * kPagesOfRing;
+  const Id first = static_cast<Id>(ring) * kPagesPerRing;
   PagesBySubscription pages;
-  for (auto& [id, page] : tables.history_pages_between(subscriptions, first, first + kPagesOfRing - 1))
+  for (auto& [id, page] : tables.history_pages_between(subscriptions, first, first + kPagesPerRing - 1))
     pages[id].push_back(std::move(page));
   return pages;
 }
 
 /// Returns the subscriptions whose ring may have a line that is older than `before`.
-Ids with_history_before(Transaction& txn, std::size_t ring, Timestamp before) {
+Ids subscriptions_with_history_before(Transaction& txn, std::size_t ring, Timestamp before) {
   Ids found;
   Ids unknown;
   for (const Definition& one : txn.catalog.all())
-    if (const Progress* progress = txn.progress(one.id)) {
+    if (const SubscriptionProgress* progress = txn.progress(one.id)) {
       const std::optional<Timestamp>& oldest = progress->history[ring].oldest;
       if (!oldest || *oldest < before) (oldest ? found : unknown).push_back(one.id);
     }
@@ -185,8 +188,8 @@ Ids with_history_before(Transaction& txn, std::size_t ring, Timestamp before) {
   return found;
 }
 
-void forget_in_ring(Transaction& txn, Id subscription, HistoryRing& state, std::vector<Tables::HistoryPage> pages,
-                    Timestamp before) {
+void erase_old_lines_in_ring(Transaction& txn, Id subscription, HistoryRing& state,
+                             std::vector<Tables::HistoryPage> pages, Timestamp before) {
   state.oldest.reset();
   drop_old_lines(state.lines, before, state.oldest);
   std::vector<Tables::HistoryPage> shortened;
@@ -254,8 +257,8 @@ void BatchHistory::record(Transaction& txn, Id subscription) const {
     state.oldest = std::min(time_, state.oldest.value_or(time_));
     for (const std::string& line : lines_[ring]) {
       if (state.lines.size() + line.size() > kHistoryPageBytes) {
-        const Id place = state.next_page & (kPagesOfRing - 1);
-        filled[static_cast<Id>(ring) * kPagesOfRing + place] = std::exchange(state.lines, {});
+        const Id place = state.next_page & (kPagesPerRing - 1);
+        filled[static_cast<Id>(ring) * kPagesPerRing + place] = std::exchange(state.lines, {});
         state.next_page = place + 1;
       }
       state.lines += line;
@@ -334,7 +337,7 @@ void Subscriptions::forget_history(Timestamp before) {
   read_txn(store_, catalog, [&](Transaction& txn) {
     txn.load_all_progress();
     for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
-      with_old_lines[ring] = with_history_before(txn, ring, before);
+      with_old_lines[ring] = subscriptions_with_history_before(txn, ring, before);
   });
   constexpr std::size_t kRingsAtOnce = 32;  // Full ones make 7 MB.
   for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
@@ -346,7 +349,7 @@ void Subscriptions::forget_history(Timestamp before) {
         PagesBySubscription pages = pages_in_ring(txn.tables, part, ring);
         for (const Id id : part)
           if (txn.progress(id) != nullptr)
-            forget_in_ring(txn, id, txn.change_progress(id).history[ring], std::move(pages[id]), before);
+            erase_old_lines_in_ring(txn, id, txn.change_progress(id).history[ring], std::move(pages[id]), before);
       });
     }
 }

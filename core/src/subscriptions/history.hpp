@@ -14,7 +14,7 @@ namespace waybill::subscribed {
 
 /// SQLite keeps a row of this size within its page; a longer one would take a page of its own.
 inline constexpr std::size_t kHistoryPageBytes = 900;
-inline constexpr Id kPagesOfRing = 256;  ///< The number must be a power of two.
+inline constexpr Id kPagesPerRing = 256;  ///< The number must be a power of two.
 
 /// Collects the lines for the attempts of one batch. It uses no store, so the delivering thread can fill it.
 class BatchHistory {

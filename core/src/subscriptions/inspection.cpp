@@ -1,3 +1,6 @@
+// Read-only queries on subscriptions, for statistics, health checks and commands: their state, what blocks their
+// deliveries, and which deliveries relays have leased. A "held" delivery is one that has failed or must wait.
+
 #include "inspection.hpp"
 
 #include <algorithm>
@@ -10,10 +13,11 @@
 namespace waybill::subscribed {
 namespace {
 
-constexpr std::size_t kHeldSampled = 1000;
-constexpr std::size_t kMostHeadsAsked = 50;
+constexpr std::size_t kHeldDeliverySampleSize = 1000;
+constexpr std::size_t kMaxBlockersQueried = 50;
 
-SubscriptionStats uncounted_stats(const Definition& definition, const Progress& progress, Timestamp now) {
+SubscriptionStats stats_without_backlog(const Definition& definition, const SubscriptionProgress& progress,
+                                        Timestamp now) {
   const BatchLease* const lease = progress.first_lease(now);
   return {.subscription = definition.subscription,
           .created = definition.created,
@@ -48,7 +52,7 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
       if (is_behind_another(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
       std::vector<Event> events = events_among(txn.tables, {}, std::span(&head.event, 1), false);
       if (events.empty()) continue;
-      show_delivery(events.front(), delivery_of(head, txn.progress(definition.id)), definition.subscription);
+      overlay_delivery_state(events.front(), delivery_of(head, txn.progress(definition.id)), definition.subscription);
       return std::move(events.front());
     }
   return std::nullopt;
@@ -58,11 +62,12 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
 /// next, and among the newest ones.
 std::vector<Held> find_blocked_in_large_backlog(Transaction& txn, Id subscription) {
   std::vector<Held> held;
-  for (const Held& head : txn.tables.held_by_time(subscription, Held::kNever, kMostHeadsAsked)) {
-    if (head.attempts > 0) held = txn.tables.held_of(subscription, head.aggregate, DeadHead::skip, kHeldSampled);
+  for (const Held& head : txn.tables.held_by_time(subscription, Held::kNever, kMaxBlockersQueried)) {
+    if (head.attempts > 0)
+      held = txn.tables.held_of(subscription, head.aggregate, DeadHead::skip, kHeldDeliverySampleSize);
     if (std::any_of(held.begin(), held.end(), is_behind_another)) return held;
   }
-  return txn.tables.held(subscription, {kHeldSampled, {}, true});
+  return txn.tables.held(subscription, {kHeldDeliverySampleSize, {}, true});
 }
 
 // Adds the ids of those events that some subscription has yet to receive.
@@ -87,7 +92,7 @@ void add_undelivered(Transaction& txn, std::span<const Event> events, Ids& owed)
 }
 
 /// Returns the subscriptions that have held deliveries. Each is asked by its key, so a backlog's size does not matter.
-std::set<Id> with_held_deliveries(Transaction& txn) {
+std::set<Id> ids_with_held_deliveries(Transaction& txn) {
   Tables::BySubscription<std::size_t> asked;
   for (const Definition& one : txn.catalog.all()) asked.emplace_back(one.id, 0);
   const std::vector<Tables::Front> fronts = txn.tables.fronts(asked);
@@ -99,25 +104,25 @@ std::set<Id> with_held_deliveries(Transaction& txn) {
 
 }  // namespace
 
-std::vector<Condition> read_conditions(IEventRepository& store, const Event* event) {
+std::vector<Condition> inspect_subscriptions(IEventRepository& store, const Event* event) {
   auto all = collect<Condition>(store, [&](Transaction& txn, std::vector<Condition>& found) {
     txn.load_all_progress();
-    std::set<Id> may_wait = with_held_deliveries(txn);
+    std::set<Id> may_wait = ids_with_held_deliveries(txn);
     if (event != nullptr) {
       Marks marks = marks_among(txn.tables, std::span(&event->id, 1));
       std::erase_if(may_wait, [&](Id id) { return !Recipients(marks[event->id]).find(id); });
     }
     for (const Definition& one : txn.catalog.all()) {
-      const Progress* progress = txn.progress(one.id);
+      const SubscriptionProgress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
-      Condition& condition = found.emplace_back(Condition{uncounted_stats(one, *progress, txn.now)});
+      Condition& condition = found.emplace_back(Condition{stats_without_backlog(one, *progress, txn.now)});
       if (const BatchLease* lease = progress->first_lease(txn.now)) condition.lease = *lease;
       if (!may_wait.contains(one.id)) continue;
       if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
         continue;
       std::vector<Held> held = event != nullptr ? txn.tables.held_among(one.id, std::span(&event->id, 1))
-                                                : txn.tables.held(one.id, {kHeldSampled});
-      condition.may_have_more = held.size() == kHeldSampled;
+                                                : txn.tables.held(one.id, {kHeldDeliverySampleSize});
+      condition.may_have_more = held.size() == kHeldDeliverySampleSize;
       if (condition.may_have_more && std::none_of(held.begin(), held.end(), is_behind_another))
         held = find_blocked_in_large_backlog(txn, one.id);
       std::erase_if(held, [](const Held& row) { return !is_behind_another(row); });
@@ -136,7 +141,8 @@ std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_
   const std::vector<Taken> taken = collect<Taken>(store, [&](Transaction& txn, std::vector<Taken>& found) {
     if (name.empty()) txn.load_all_progress();
     for (const Definition& one : txn.catalog.all()) {
-      const Progress* progress = name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
+      const SubscriptionProgress* progress =
+          name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
       if (progress == nullptr) continue;
       for (const BatchLease& lease : progress->leases)
         if (lease.time.holds_at(txn.now))
@@ -148,7 +154,7 @@ std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_
 
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
   return collect<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
-    const std::set<Id> ids = with_held_deliveries(txn);
+    const std::set<Id> ids = ids_with_held_deliveries(txn);
     for (const Definition& one : txn.catalog.all())
       if (ids.contains(one.id)) names.push_back(one.subscription.name);
   });
@@ -191,9 +197,9 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
       // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
       if (counts.oldest && *counts.oldest < kEarliestSetClock)
         counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
-      const Progress* progress = txn.progress(one.id);
+      const SubscriptionProgress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
-      SubscriptionStats& stats = found.emplace_back(uncounted_stats(one, *progress, txn.now));
+      SubscriptionStats& stats = found.emplace_back(stats_without_backlog(one, *progress, txn.now));
       stats.waiting = counts.waiting;
       stats.retrying = counts.retrying;
       stats.dead = counts.dead;

@@ -1,3 +1,7 @@
+// Claims deliveries for many subscriptions in one transaction, records their outcomes, and recovers the expired leases
+// of other relays. A claim writes no row for each delivery: it lists the deliveries in the relay's lease, which is part
+// of the subscription's stored state.
+
 #include "leases.hpp"
 
 #include <algorithm>
@@ -17,7 +21,7 @@ constexpr std::size_t kMaxSeparateSettlements = 32;
 constexpr std::size_t kMostRowsRead = 32'000;
 constexpr std::size_t kMostBytesClaimed = 32U << 20;
 /// All leases on a subscription together list at most this many deliveries, since they must fit into its state.
-constexpr std::size_t kMostLeased = 10'000;
+constexpr std::size_t kMaxLeasedDeliveries = 10'000;
 
 /// How soon to try another claim while a probe is in flight. The gate can't name a time then, but may admit more events
 /// before the probe ends.
@@ -34,7 +38,7 @@ Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timest
   at_endpoint.endpoint = rule.endpoints ? rule.endpoints->fields : rule.retries->fields;
   return [&gate, at_endpoint, now](const Event& event) -> std::optional<Timestamp> {
     const LockedGate locked(gate);
-    const FlowControl& flow = locked.flow().judge_of(event, at_endpoint);
+    const FlowControl& flow = locked.flow().flow_control_for(event, at_endpoint);
     // The deliveries to an endpoint that is only slow, or ramps up, make room by arriving.
     if (flow.condition() == DestinationCondition::up) return std::nullopt;
     Duration step = kLongestPostponement;
@@ -69,7 +73,7 @@ void merge_into(Claim& claim, Claim earlier, Tables& tables) {
   claim.given_up = earlier.given_up;
 }
 
-void note_destination(Progress& progress, const DestinationState& state) {
+void copy_destination_state(SubscriptionProgress& progress, const DestinationState& state) {
   progress.down_since = state.down_since && progress.down_since ? progress.down_since : state.down_since;
   progress.failing_since = failing_since(state, progress.failing_since);
   progress.failing_endpoint = state.failing_endpoint;
@@ -111,7 +115,7 @@ struct Leases::Plan {
 };
 
 LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
-  const auto [found, is_new] = done_.changes.try_emplace(lease->subscription);
+  const auto [found, is_new] = exchange_outcome_.changes.try_emplace(lease->subscription);
   if (is_new)
     found->second = {lease,
                      lease->version,
@@ -123,13 +127,13 @@ LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
 
 void Leases::settle(bool all) {
   std::size_t separate_count = 0;
-  for (const auto& [id, lease] : open_)
+  for (const auto& [id, lease] : open_leases_)
     if (!lease->done.settlements.empty() &&
         (all || !needs_own_statements(*lease) || ++separate_count <= kMaxSeparateSettlements))
-      done_.settled.insert(id);
-  txn_.load_progress({done_.settled.begin(), done_.settled.end()});
+      exchange_outcome_.settled.insert(id);
+  txn_.load_progress({exchange_outcome_.settled.begin(), exchange_outcome_.settled.end()});
   Tables::BySubscription<Id> arrived;
-  for (const Id id : done_.settled) settle_one(open_.at(id), arrived);
+  for (const Id id : exchange_outcome_.settled) settle_one(open_leases_.at(id), arrived);
   txn_.tables.dequeue_all(arrived);
 }
 
@@ -140,16 +144,16 @@ void Leases::settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubsc
   LeaseChange& change = change_of(lease);
   erase_settled(change.claim, ended);
   if (change.is_lost) {
-    if (txn_.progress(id) != nullptr) done_.fenced.push_back(lease.get());
+    if (txn_.progress(id) != nullptr) exchange_outcome_.fenced.push_back(lease.get());
     return;
   }
-  Progress& progress = txn_.change_progress(id);
+  SubscriptionProgress& progress = txn_.change_progress(id);
   BatchLease& stored = progress.change_lease(options_.claim.owner);
   const Queue::Settled settled = Queue(txn_, id).settle(lease->claim, stored.batch, lease->done.settlements);
-  for (const std::size_t place : settled.died) done_.died.emplace_back(lease.get(), place);
+  for (const std::size_t place : settled.died) exchange_outcome_.died.emplace_back(lease.get(), place);
   for (const Id event : settled.to_dequeue) arrived.emplace_back(id, event);
   lease->history.record(txn_, id);
-  note_destination(progress, lease->dispatcher->routes().front().gate->state());
+  copy_destination_state(progress, lease->dispatcher->routes().front().gate->state());
   if (change.claim.rows.empty()) return progress.end_lease(options_.claim.owner);
   for (Ids* events : {&stored.batch, &stored.given_up})
     std::erase_if(*events, [&](Id event) { return ended.contains(event); });
@@ -159,7 +163,8 @@ void Leases::settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubsc
 void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlots slots, Timestamp unstepped) {
   bool uses_loop = false;  // All subscriptions of the SenderLoop take one thread together.
   // A claim may bring nothing, so a thread that one round had reserved may be free for the next.
-  for (std::size_t rows = 0; !ready.empty() && threads > 0 && rows < kMostRowsRead && bytes_ < kMostBytesClaimed;) {
+  for (std::size_t rows = 0;
+       !ready.empty() && threads > 0 && rows < kMostRowsRead && claimed_bytes_ < kMostBytesClaimed;) {
     std::size_t count = 0;
     bool reserves_loop = uses_loop;
     for (std::size_t reserved = 0; count < ready.size(); ++count) {
@@ -175,7 +180,7 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
       if (rows >= kMostRowsRead) break;
       const std::size_t planned = plans.size();
       if (prepare_claim(*one, unstepped)) admit(*one, plans);
-      if (plans.size() > planned) rows += plans.back().under_way.rows_for(plans.back().request.limit);
+      if (plans.size() > planned) rows += plans.back().under_way.rows_to_read_for(plans.back().request.limit);
     }
     ready = ready.subspan(count);
     exclude_other_relays_deliveries(plans);
@@ -189,9 +194,9 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
 // Recovers the expired leases of other relays, and continues a new subscription's catching up. Returns whether
 // deliveries can be claimed for the subscription now.
 bool Leases::prepare_claim(const Ready& one, Timestamp unstepped) {
-  const Progress* known = txn_.progress(one.id);
+  const SubscriptionProgress* known = txn_.progress(one.id);
   if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
-    done_.work_at.emplace_back(one.id, Worker::kNoWork);
+    exchange_outcome_.work_at.emplace_back(one.id, Worker::kNoWork);
     return false;
   }
   const auto is_others = [&](const BatchLease& lease) { return lease.owner != options_.claim.owner; };
@@ -202,9 +207,9 @@ bool Leases::prepare_claim(const Ready& one, Timestamp unstepped) {
       if (!lease.time.holds_at(txn_.now)) {
         one.worker->needs_separate_statements = true;
         if (++separate_claims_ > kMaxSeparateClaims) return false;
-        recover(one, lease);
+        recover_expired_lease(one, lease);
       } else if (lease.is_exclusive) {
-        done_.work_at.emplace_back(one.id, lease.time.until);
+        exchange_outcome_.work_at.emplace_back(one.id, lease.time.until);
         return false;
       }
     }
@@ -215,8 +220,8 @@ bool Leases::prepare_claim(const Ready& one, Timestamp unstepped) {
 }
 
 // Ends another relay's expired lease. As on a route, each delivery in it spends an attempt.
-void Leases::recover(const Ready& one, const BatchLease& expired) {
-  OpenLease& lease = *done_.recovered.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
+void Leases::recover_expired_lease(const Ready& one, const BatchLease& expired) {
+  OpenLease& lease = *exchange_outcome_.recovered.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
   Queue queue(txn_, one.id);
   lease.claim = queue.claim_of(expired.batch, one.worker->subscription());
   for (const Event& event : lease.claim.events)
@@ -224,7 +229,7 @@ void Leases::recover(const Ready& one, const BatchLease& expired) {
                               event.publish_channel, event.topic},
                              txn_.now, lease.done);
   for (const std::size_t place : queue.settle(lease.claim, expired.batch, lease.done.settlements).died)
-    done_.died.emplace_back(&lease, place);
+    exchange_outcome_.died.emplace_back(&lease, place);
   lease.history.add_expired({expired.version, txn_.now, {}, txn_.tables.has_fixed_create_time()}, lease.claim.events);
   lease.history.record(txn_, one.id);
   txn_.change_progress(one.id).end_lease(expired.owner);
@@ -234,9 +239,9 @@ void Leases::recover(const Ready& one, const BatchLease& expired) {
 void Leases::admit(const Ready& one, std::vector<Plan>& plans) {
   Worker& worker = *one.worker;
   const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
-  const auto found = open_.find(one.id);
+  const auto found = open_leases_.find(one.id);
   // If this relay has a lease in the store but no deliveries for it, the answer to its COMMIT was lost.
-  const bool goes_on = found != open_.end() && !change_of(found->second).claim.rows.empty();
+  const bool goes_on = found != open_leases_.end() && !change_of(found->second).claim.rows.empty();
   const std::shared_ptr<OpenLease> open = goes_on ? found->second : nullptr;
   if (open && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
   std::size_t leased = 0;
@@ -248,11 +253,12 @@ void Leases::admit(const Ready& one, std::vector<Plan>& plans) {
   }
   ClaimRequest request = dispatcher->options().claim;
   if (leased > 0) leased += open ? change_of(open).claim.rows.size() : 0;
-  if (leased > 0) request.limit = std::min(request.limit, kMostLeased - std::min(kMostLeased, leased));
+  if (leased > 0)
+    request.limit = std::min(request.limit, kMaxLeasedDeliveries - std::min(kMaxLeasedDeliveries, leased));
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   // The gate may admit nothing although its next_time() has come. Without a pause, each step would write in vain.
   if (request.limit == 0) {
-    done_.work_at.emplace_back(one.id, txn_.now + kRecheckDuringProbe);
+    exchange_outcome_.work_at.emplace_back(one.id, txn_.now + kRecheckDuringProbe);
     return;
   }
   const std::size_t most = request.limit;
@@ -289,7 +295,8 @@ void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
   constexpr std::size_t kFewCandidates = 32;
   constexpr std::size_t kMostBytesAhead = 8U << 20;
   Tables::BySubscription<std::size_t> limits;
-  for (const Plan& plan : plans) limits.emplace_back(plan.ready.id, plan.under_way.rows_for(plan.request.limit));
+  for (const Plan& plan : plans)
+    limits.emplace_back(plan.ready.id, plan.under_way.rows_to_read_for(plan.request.limit));
   std::vector<Tables::Front> fronts = txn_.tables.fronts(limits);
   Ids ahead;
   for (std::size_t at = 0; at < plans.size(); ++at) {
@@ -308,26 +315,26 @@ void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
     if (plans.size() > 1 && candidates.size() <= kFewCandidates)
       for (const Queue::Candidate& one : candidates) ahead.push_back(one.row.event);
   }
-  keep_first(ahead, ahead.size(), txn_.by_id());
-  (void)cache_.read(ahead, kMostBytesAhead);
+  keep_first_distinct(ahead, ahead.size(), txn_.by_id());
+  (void)event_cache_.read(ahead, kMostBytesAhead);
 }
 
 // Completes the plan's claim, and adds its deliveries to the stored lease. Returns whether there were any.
 bool Leases::take(Plan& plan) {
-  if (!plan.choice || bytes_ >= kMostBytesClaimed) return false;
+  if (!plan.choice || claimed_bytes_ >= kMostBytesClaimed) return false;
   const Id id = plan.ready.id;
   Worker& worker = *plan.ready.worker;
-  Claim claim =
-      plan.queue.claim(std::move(*plan.choice), plan.request, worker.subscription(), cache_, plan.most, plan.under_way);
+  Claim claim = plan.queue.claim(std::move(*plan.choice), plan.request, worker.subscription(), event_cache_, plan.most,
+                                 plan.under_way);
   worker.last_served = txn_.head.turn;
   worker.examines_full_batch = claim.has_deferred_deliveries;
   Timestamp work_at = claim.more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.others_until);
-  if (claim.left_for_gate > 0)
+  if (claim.refused_by_gate > 0)
     work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
-  done_.work_at.emplace_back(id, work_at);
+  exchange_outcome_.work_at.emplace_back(id, work_at);
   if (claim.events.empty()) return false;
-  for (const Event& event : claim.events) bytes_ += content_bytes(event);
-  Progress& progress = txn_.change_progress(id);
+  for (const Event& event : claim.events) claimed_bytes_ += content_bytes(event);
+  SubscriptionProgress& progress = txn_.change_progress(id);
   if (!plan.open) progress.end_lease(options_.claim.owner);
   BatchLease& stored = progress.change_lease(options_.claim.owner);
   for (const Held& row : claim.rows) stored.batch.push_back(row.event);
@@ -336,12 +343,12 @@ bool Leases::take(Plan& plan) {
   stored.version = ++progress.version;
   stored.is_exclusive = false;
   if (plan.open) merge_into(claim, change_of(plan.open).claim, txn_.tables);
-  done_.changes[id] = {plan.open ? plan.open : new_lease(id, plan.dispatcher),
-                       stored.version,
-                       std::move(claim),
-                       std::move(plan.passes),
-                       false,
-                       options_.stopwatch()};
+  exchange_outcome_.changes[id] = {plan.open ? plan.open : new_lease(id, plan.dispatcher),
+                                   stored.version,
+                                   std::move(claim),
+                                   std::move(plan.passes),
+                                   false,
+                                   options_.stopwatch()};
   return true;
 }
 

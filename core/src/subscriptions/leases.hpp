@@ -12,7 +12,8 @@
 namespace waybill::subscribed {
 
 /// Returns whether the store still has this lease of that owner.
-[[nodiscard]] inline bool holds(const Progress* progress, const OpenLease& lease, const std::string& owner) {
+[[nodiscard]] inline bool holds(const SubscriptionProgress* progress, const OpenLease& lease,
+                                const std::string& owner) {
   const BatchLease* const stored = progress != nullptr ? progress->lease_of(owner) : nullptr;
   return stored != nullptr && stored->version == lease.version;
 }
@@ -39,7 +40,7 @@ class Leases {
   };
 
   Leases(Transaction& txn, const RelayOptions& options, const OpenLeases& open, ExchangeOutcome& done)
-      : txn_(txn), options_(options), open_(open), done_(done) {}
+      : txn_(txn), options_(options), open_leases_(open), exchange_outcome_(done) {}
 
   /// Records the outcomes of the open leases, and ends the leases that have no deliveries left. Unless `all` is set, it
   /// may leave leases with failures to the next transaction.
@@ -55,7 +56,7 @@ class Leases {
   [[nodiscard]] LeaseChange& change_of(const std::shared_ptr<OpenLease>& lease);
   void settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived);
   [[nodiscard]] bool prepare_claim(const Ready& one, Timestamp unstepped);
-  void recover(const Ready& one, const BatchLease& expired);
+  void recover_expired_lease(const Ready& one, const BatchLease& expired);
   void admit(const Ready& one, std::vector<Plan>& plans);
   void exclude_other_relays_deliveries(std::vector<Plan>& plans);
   void choose(std::vector<Plan>& plans, SharedSlots& slots);
@@ -64,13 +65,13 @@ class Leases {
 
   Transaction& txn_;
   const RelayOptions& options_;
-  const OpenLeases& open_;
-  ExchangeOutcome& done_;
-  EventCache cache_{txn_.tables, EventCache::Reads::offered_events_with_payloads};
+  const OpenLeases& open_leases_;
+  ExchangeOutcome& exchange_outcome_;
+  EventCache event_cache_{txn_.tables, EventCache::Reads::offered_events_with_payloads};
   /// The number of claims so far that have needed SQL statements of their own.
   std::size_t separate_claims_{0};
   /// The total size of the events claimed so far.
-  std::size_t bytes_{0};
+  std::size_t claimed_bytes_{0};
 };
 
 }  // namespace waybill::subscribed

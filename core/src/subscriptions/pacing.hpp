@@ -35,7 +35,8 @@ class PacedScan {
 
   /// Returns the time until the next step, or nullopt if only a commit would call for one.
   [[nodiscard]] std::optional<Duration> left(Commits commits) const {
-    return is_in_progress_ || !commits || commits != begun_at_ ? std::optional(pacer_.left()) : std::nullopt;
+    return is_in_progress_ || !commits || commits != commits_at_scan_start_ ? std::optional(pacer_.left())
+                                                                            : std::nullopt;
   }
 
   /// Runs one step if it is due, and adds the event ids that it finds to `found`. While the relay `is_busy` with
@@ -43,7 +44,7 @@ class PacedScan {
   void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits, bool is_busy, Ids& found) {
     if (left(commits) != Duration{0}) return;
     pacer_.begin();
-    if (!std::exchange(is_in_progress_, true)) begun_at_ = commits;
+    if (!std::exchange(is_in_progress_, true)) commits_at_scan_start_ = commits;
     const ScanStep step =
         has_more_to_discover(store) ? ScanStep{.more = true} : scan_step(store, catalog, scan_, found);
     is_in_progress_ = step.more;
@@ -52,23 +53,23 @@ class PacedScan {
     is_hurrying_ = is_hurrying_ && is_in_progress_;
     const auto& [factor, shortest, longest] = pacer_.pacing();
     const bool rests =
-        !is_in_progress_ || (!kIsUrgent && !current_scan_found_ && !previous_scan_found_ && scan_.has_next_page());
+        !is_in_progress_ || (!kIsDueScan && !current_scan_found_ && !previous_scan_found_ && scan_.has_next_page());
     if (!is_hurrying_) pacer_.end({is_busy ? 4 * factor : factor, rests ? shortest : Duration{0}, longest});
   }
 
  private:
   /// The scan for due events must not slow down: while no route claims events, it is the only way to find those that
   /// commit late.
-  static constexpr bool kIsUrgent = std::is_same_v<Scan, DueScan>;
+  static constexpr bool kIsDueScan = std::is_same_v<Scan, DueScan>;
 
   /// Subscriptions must not depend on a route to find the pending rows of another program's table.
   bool has_more_to_discover(IEventRepository& store) {
-    return kIsUrgent && !scan_.has_next_page() && tables_of(store).discover(is_hurrying_);
+    return kIsDueScan && !scan_.has_next_page() && tables_of(store).discover(is_hurrying_);
   }
 
   Scan scan_;
   Pacer pacer_;
-  Commits begun_at_;
+  Commits commits_at_scan_start_;
   bool is_in_progress_{false};
   bool is_hurrying_{false};
   bool current_scan_found_{false};

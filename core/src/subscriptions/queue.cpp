@@ -1,3 +1,6 @@
+// Chooses the next deliveries of one subscription, and records their outcomes. A "queued" delivery becomes "held", with
+// a due time, if it fails or must wait. A "follower" is a delivery behind an earlier one of the same aggregate.
+
 #include "queue.hpp"
 
 #include <algorithm>
@@ -11,8 +14,8 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr std::string_view kUnordered = "none";
-constexpr std::string_view kBlocking = "block";
-constexpr std::string_view kSkipping = "skip";
+constexpr std::string_view kOrderedBlockOnDead = "block";
+constexpr std::string_view kOrderedSkipDead = "skip";
 /// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
 /// those of other endpoints.
 constexpr std::size_t kMaxDueLeftForGate = 100;
@@ -44,7 +47,7 @@ void take(Claim& claim, Id subscription, const Event& stored, Held row, bool hel
 
 /// Returns what the state machine of all events (lifecycle.hpp) makes of a claimed delivery. The caller has checked the
 /// lease. A settlement has no next time once the attempts are used up, so their limit is not needed here.
-DeliveryState state_after(const Held& row, const Settlement& settlement, Timestamp now) {
+DeliveryState state_after_settlement(const Held& row, const Settlement& settlement, Timestamp now) {
   DeliveryState state;
   state.publish_status = transition(Command::claim).to;
   state.retry_count = row.attempts;
@@ -100,13 +103,12 @@ void EventCache::load(const Ids& ids, std::size_t most_bytes) {
   }
 }
 
-// If the ordering settings have changed, makes the blocked deliveries due, because the old settings decided what blocks
-// them.
+// If the ordering settings have changed, makes the deliveries due that were blocked under the old settings.
 void Queue::apply_ordering_change(const ClaimRequest& request, Tables::Front& front) {
   const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
-                                 : request.dead_head == DeadHead::skip ? kSkipping
-                                                                       : kBlocking;
-  const Progress* progress = txn_.progress(id_);
+                                 : request.dead_head == DeadHead::skip ? kOrderedSkipDead
+                                                                       : kOrderedBlockOnDead;
+  const SubscriptionProgress* progress = txn_.progress(id_);
   if (progress != nullptr && progress->terms == terms) return;
   txn_.change_progress(id_).terms = terms;
   if (!front.first_due) return;
@@ -114,8 +116,7 @@ void Queue::apply_ordering_change(const ClaimRequest& request, Tables::Front& fr
   front.first_due = txn_.now;
 }
 
-// Makes queued followers held. The first of each aggregate is due, and claims skip it until the delivery before it has
-// ended.
+// Makes queued followers held. The first of each aggregate is due, and claims skip it until its predecessor has ended.
 void Queue::hold_followers(std::vector<Held> rows) {
   std::unordered_set<Id> aggregates;
   for (Held& row : rows) {
@@ -191,7 +192,7 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const InFlightDe
       due.push_back(std::move(row));
       continue;
     }
-    if (++claim.left_for_gate <= kMaxDueLeftForGate || events[at] == nullptr) continue;
+    if (++claim.refused_by_gate <= kMaxDueLeftForGate || events[at] == nullptr) continue;
     if (const std::optional<Timestamp> until = postponement(*events[at])) {
       row.due = *until;
       row.changed = txn_.now;
@@ -204,7 +205,7 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const InFlightDe
 }
 
 std::int32_t Queue::attempts_of_policy() {
-  const Progress* progress = txn_.progress(id_);
+  const SubscriptionProgress* progress = txn_.progress(id_);
   return progress != nullptr ? progress->attempts : 0;
 }
 
@@ -235,7 +236,7 @@ Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, InFli
     const bool is_hidden = ordered && front.last_seen && queued.size() < request.limit;
     const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_seen, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
-    claim.more = claim.more || !due.empty() || (!is_hidden && claim.left_for_gate == 0);
+    claim.more = claim.more || !due.empty() || (!is_hidden && claim.refused_by_gate == 0);
     if (ordered) due = due_with_followers(request, due, most);
     if (is_hidden) std::erase_if(due, is_unseen);
     if (!ordered) queued.resize(std::min(queued.size(), request.limit - due.size()));
@@ -286,7 +287,7 @@ Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscriptio
   Claim claim = std::move(choice.claim);
   std::vector<Candidate>& candidates = choice.candidates;
   const std::vector<const Event*> events = read(candidates, request, cache);
-  if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
+  if (const SubscriptionProgress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
 
   std::vector<Held> fresh;
   for (std::size_t at = 0; ordered && choice.has_held && at < events.size(); ++at)
@@ -323,7 +324,7 @@ Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscriptio
   // If the gate has let nothing through and no row has changed, the next claim would end the same way.
   const bool waits_for_gate = refused > 0 && claim.events.empty() && !has_written_;
   claim.more = !waits_for_gate && (claim.more || claim.events.size() < candidates.size());
-  claim.left_for_gate += waits_for_gate ? refused : 0;
+  claim.refused_by_gate += waits_for_gate ? refused : 0;
   return claim;
 }
 
@@ -333,7 +334,7 @@ Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
     unfinished[one.event] = {{.event = one.event, .queued = one.since}, false};
   for (const Held& row : tables_.held_among(id_, batch)) unfinished[row.event] = {row, true};
   Claim claim{.time = txn_.now};
-  if (const Progress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
+  if (const SubscriptionProgress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
   EventCache cache(tables_, EventCache::Reads::events);
   for (const Event* event : cache.read(batch, 0)) {
     const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
@@ -370,7 +371,7 @@ Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<con
       return tables_.is_before(row.event, one.token.id);
     });
     const bool is_held = claim.held[static_cast<std::size_t>(found - claim.rows.begin())];
-    const DeliveryState state = state_after(*found, one, txn_.now);
+    const DeliveryState state = state_after_settlement(*found, one, txn_.now);
     if (state.publish_status == Status::succeeded) {
       is_held ? done_held.push_back(*found) : settled.to_dequeue.push_back(found->event);
       continue;
@@ -398,9 +399,9 @@ Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<con
   }
   hold(waiting, leaving);
   remove({}, done_held);
-  promote(moved);
+  unblock_next_held_deliveries(moved);
   if (const std::size_t delivered = settled.to_dequeue.size() + done_held.size(); delivered != 0) {
-    Progress& progress = txn_.change_progress(id_);
+    SubscriptionProgress& progress = txn_.change_progress(id_);
     progress.delivered += delivered;
     progress.last_delivery = txn_.now;
   }
@@ -419,7 +420,7 @@ void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Recipients
   std::vector<Tables::Mark> marks = tables_.marks(ids);
   for (Tables::Mark& mark : marks) Recipients(mark.takers).set(id_, fate, reason);
   tables_.put_marks(marks);
-  Progress& progress = txn_.change_progress(id_);
+  SubscriptionProgress& progress = txn_.change_progress(id_);
   (fate == Recipients::Fate::expired ? progress.expired : progress.cancelled) += ids.size();
 }
 
@@ -468,7 +469,7 @@ void Queue::remove(const Ids& queued, const std::vector<Held>& held) {
   tables_.erase_held(id_, events_of(held));
   std::set<Id> aggregates;
   for (const Held& row : held) aggregates.insert(row.aggregate);
-  promote(aggregates);
+  unblock_next_held_deliveries(aggregates);
 }
 
 void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
@@ -480,10 +481,10 @@ void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
 }
 
 // Makes the first held delivery of each aggregate due, if what blocked it is gone.
-void Queue::promote(const std::set<Id>& aggregates) {
-  const Progress* progress = txn_.progress(id_);
+void Queue::unblock_next_held_deliveries(const std::set<Id>& aggregates) {
+  const SubscriptionProgress* progress = txn_.progress(id_);
   if (progress == nullptr || progress->terms == kUnordered) return;
-  const DeadHead dead_head = progress->terms == kSkipping ? DeadHead::skip : DeadHead::block;
+  const DeadHead dead_head = progress->terms == kOrderedSkipDead ? DeadHead::skip : DeadHead::block;
   std::vector<Held> heads;
   for (const Id aggregate : aggregates)
     for (Held& row : tables_.held_of(id_, aggregate, dead_head, 1))

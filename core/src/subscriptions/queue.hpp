@@ -9,7 +9,7 @@
 //
 // So the usual delivery costs two small writes, and deliveries that can't go leave the queue instead of being read by
 // every claim. With ordering, only the first held delivery of an aggregate has a due time or is dead. Its followers,
-// the later deliveries of that aggregate, have no due time until promote() gives them one.
+// the later deliveries of that aggregate, have no due time until unblock_next_held_deliveries() gives them one.
 
 #include <unordered_map>
 #include <unordered_set>
@@ -54,13 +54,13 @@ struct Claim {
   /// For each event, whether its delivery is held now, as opposed to queued.
   std::vector<bool> held{};
   Timestamp time{};
-  std::uint64_t given_up{0};  ///< Progress::given_up() had this value at the time of the claim.
+  std::uint64_t given_up{0};  ///< SubscriptionProgress::given_up() had this value at the time of the claim.
   bool more{false};
   /// The claim found deliveries that must wait, and made them held.
   bool has_deferred_deliveries{false};
   std::optional<Timestamp> next_due{};
   /// The number of due deliveries that the claim left because the gate did not admit them.
-  std::size_t left_for_gate{0};
+  std::size_t refused_by_gate{0};
 };
 
 /// The operations on one subscription's deliveries within one transaction, which this object must not outlive.
@@ -91,7 +91,7 @@ class Queue {
   // `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes the lease.
 
   /// The first half: picks the candidates. `front` must have been read with the limit that
-  /// InFlightDeliveries::rows_for() gives for the request.
+  /// InFlightDeliveries::rows_to_read_for() gives for the request.
   [[nodiscard]] Choice choose(const ClaimRequest& request, const Turn& turn, InFlightDeliveries& under_way,
                               Tables::Front front);
   /// The second half: reads the candidates' events and takes at most `most` of them. Candidates that must wait become
@@ -137,7 +137,7 @@ class Queue {
   [[nodiscard]] std::unordered_map<Id, Id> blockers(const ClaimRequest& request, const std::vector<Held>& rows);
   void remove(const Ids& queued, const std::vector<Held>& held);
   void hold(const std::vector<Held>& rows, const Ids& from_queue);
-  void promote(const std::set<Id>& aggregates);
+  void unblock_next_held_deliveries(const std::set<Id>& aggregates);
 
   Transaction& txn_;
   Tables& tables_;

@@ -1,3 +1,6 @@
+// Converts the stored records of subscriptions to and from JSON: the state that all subscriptions share, each one's
+// definition, and its progress with the relays' leases. Small helpers on event ids and deliveries follow.
+
 #include "records.hpp"
 
 #include <algorithm>
@@ -13,11 +16,11 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Writer and Reader convert records to and from JSON. Each record lists its members once, in a function such as
-// head_members() that takes either of the two, so writing and reading can't disagree. Members with default values are
-// not written.
+// The two classes below convert records to and from JSON. Each record lists its members once, in a function such as
+// shared_state_members() that takes either of the two, so writing and reading can't disagree. Members with default
+// values are not written.
 
-class Writer {
+class JsonRecordWriter {
  public:
   template <class Value>
   void operator()(const char* key, const Value& value) {
@@ -40,9 +43,9 @@ class Writer {
   Json json_ = Json::object();
 };
 
-class Reader {
+class JsonRecordReader {
  public:
-  explicit Reader(const std::string& text) : json_(Json::parse(text)) {}
+  explicit JsonRecordReader(const std::string& text) : json_(Json::parse(text)) {}
   template <class Value>
   void operator()(const char* key, Value& value) const {
     if (const auto found = json_.find(key); found != json_.end()) read(*found, value);
@@ -78,13 +81,13 @@ auto reading(const std::string& what, Read read) {
 }
 
 template <class Member, class Record>
-void head_members(Member& member, Record& head) {
+void shared_state_members(Member& member, Record& head) {
   member("turn", head.turn);
   member("revision", head.revision);
   member("tail", head.tail);
   member("ordered", head.ordered);
   member("latest", head.latest);
-  member("wrong_until", head.wrong_until);
+  member("wrong_until", head.clock_wrong_until);
   member("corrected", head.corrected);
 }
 
@@ -156,7 +159,7 @@ void progress_members(Member& member, Record& progress) {
 }
 
 // The state is written with each batch, so its ids are kept short: each as its distance from the one before.
-std::string packed(const Ids& ids) {
+std::string delta_encode_ids(const Ids& ids) {
   std::string text;
   std::uint64_t before = 0;
   for (const Id id : ids) {
@@ -166,7 +169,7 @@ std::string packed(const Ids& ids) {
   return text;
 }
 
-Ids unpacked(const std::string& text) {
+Ids delta_decode_ids(const std::string& text) {
   Ids ids;
   std::uint64_t id = 0;
   const char* const end = text.data() + text.size();
@@ -178,16 +181,16 @@ Ids unpacked(const std::string& text) {
   return ids;
 }
 
-void write_lease(Writer& writer, const BatchLease& lease) {
+void write_lease(JsonRecordWriter& writer, const BatchLease& lease) {
   writer("owner", lease.owner);
   writer("lease_version", lease.is_exclusive ? 0 : lease.version);
   writer("leased", lease.time.since);
   writer("lease_end", lease.time.until);
-  writer("batch", packed(lease.batch));
-  writer("given_up", packed(lease.given_up));
+  writer("batch", delta_encode_ids(lease.batch));
+  writer("given_up", delta_encode_ids(lease.given_up));
 }
 
-void read_lease(const Reader& reader, Progress& progress) {
+void read_lease(const JsonRecordReader& reader, SubscriptionProgress& progress) {
   BatchLease lease;
   reader("owner", lease.owner);
   if (lease.owner.empty()) return;
@@ -198,8 +201,8 @@ void read_lease(const Reader& reader, Progress& progress) {
   reader("lease_end", lease.time.until);
   reader("batch", batch);
   reader("given_up", given_up);
-  lease.batch = unpacked(batch);
-  lease.given_up = unpacked(given_up);
+  lease.batch = delta_decode_ids(batch);
+  lease.given_up = delta_decode_ids(given_up);
   lease.is_exclusive = lease.version == 0;
   if (lease.is_exclusive) lease.version = progress.version;
   progress.leases.push_back(std::move(lease));
@@ -207,41 +210,41 @@ void read_lease(const Reader& reader, Progress& progress) {
 
 }  // namespace
 
-std::optional<Head> Head::parse(const std::string& text) {
+std::optional<SharedSubscriptionState> SharedSubscriptionState::parse(const std::string& text) {
   if (text.empty()) return std::nullopt;
   return reading("the note of the subscriptions", [&] {
-    Head head;
-    const Reader reader(text);
-    head_members(reader, head);
+    SharedSubscriptionState head;
+    const JsonRecordReader reader(text);
+    shared_state_members(reader, head);
     return head;
   });
 }
 
-std::string Head::text() const {
-  Writer writer;
-  head_members(writer, *this);
+std::string SharedSubscriptionState::text() const {
+  JsonRecordWriter writer;
+  shared_state_members(writer, *this);
   return writer.text();
 }
 
-void Head::see(Timestamp now) {
+void SharedSubscriptionState::see(Timestamp now) {
   if (is_behind(now, latest)) {
-    wrong_until = std::max(corrected ? now : wrong_until.value_or(now), now) + Duration{1};
+    clock_wrong_until = std::max(corrected ? now : clock_wrong_until.value_or(now), now) + Duration{1};
     corrected.reset();
     return;
   }
-  if (wrong_until && !corrected) corrected = now;
+  if (clock_wrong_until && !corrected) corrected = now;
   latest = std::max(latest, now);
 }
 
-bool Head::see_step(Timestamp before, Timestamp now) {
+bool SharedSubscriptionState::record_clock_jump(Timestamp before, Timestamp now) {
   if (now - before <= kHarmlessClockStep) return false;
-  wrong_until = before + kHarmlessClockStep;
+  clock_wrong_until = before + kHarmlessClockStep;
   corrected = latest = now;
   return true;
 }
 
-Timestamp Head::age_start(Timestamp queued, Timestamp now) const {
-  if (corrected && queued < wrong_until) return std::max(queued, *corrected);
+Timestamp SharedSubscriptionState::age_start(Timestamp queued, Timestamp now) const {
+  if (corrected && queued < clock_wrong_until) return std::max(queued, *corrected);
   return queued < kEarliestSetClock && now >= kEarliestSetClock ? now : queued;
 }
 
@@ -261,7 +264,7 @@ Definition Definition::parse_or_pause(const Tables::Row& row) {
       std::vector<std::string> where;
       Subscription::Pause pause;
       bool paused = false;
-      const Reader reader(row.definition);
+      const JsonRecordReader reader(row.definition);
       definition_members(reader, definition, where, pause);
       reader("paused", paused);
       for (const std::string& one : where) definition.subscription.wants.members.push_back(MemberMatch::parse(one));
@@ -280,60 +283,60 @@ std::string Definition::text() const {
   where.reserve(subscription.wants.members.size());
   for (const MemberMatch& one : subscription.wants.members) where.push_back(one.to_string());
   const Subscription::Pause pause = subscription.paused.value_or(Subscription::Pause{});
-  Writer writer;
+  JsonRecordWriter writer;
   definition_members(writer, *this, where, pause);
   writer("paused", subscription.paused.has_value());
   return writer.text();
 }
 
-const BatchLease* Progress::lease_of(std::string_view owner) const noexcept {
+const BatchLease* SubscriptionProgress::lease_of(std::string_view owner) const noexcept {
   for (const BatchLease& lease : leases)
     if (lease.owner == owner) return &lease;
   return nullptr;
 }
 
-BatchLease& Progress::change_lease(const std::string& owner) {
+BatchLease& SubscriptionProgress::change_lease(const std::string& owner) {
   for (BatchLease& lease : leases)
     if (lease.owner == owner) return lease;
   return leases.emplace_back(BatchLease{owner});
 }
 
-void Progress::end_lease(const std::string& owner) {
+void SubscriptionProgress::end_lease(const std::string& owner) {
   std::erase_if(leases, [&](const BatchLease& lease) { return lease.owner == owner; });
 }
 
-const BatchLease* Progress::first_lease(Timestamp now) const noexcept {
+const BatchLease* SubscriptionProgress::first_lease(Timestamp now) const noexcept {
   const BatchLease* first = nullptr;
   for (const BatchLease& lease : leases)
     if (lease.time.holds_at(now) && (first == nullptr || lease.time.until < first->time.until)) first = &lease;
   return first;
 }
 
-Progress Progress::parse(const std::string& text) {
+SubscriptionProgress SubscriptionProgress::parse(const std::string& text) {
   if (text.empty()) return {};
   return reading("a subscription's state", [&] {
-    Progress progress;
-    const Reader reader(text);
+    SubscriptionProgress progress;
+    const JsonRecordReader reader(text);
     progress_members(reader, progress);
     read_lease(reader, progress);
     std::vector<std::string> others;
     reader("other_leases", others);
-    for (const std::string& other : others) read_lease(Reader(other), progress);
+    for (const std::string& other : others) read_lease(JsonRecordReader(other), progress);
     return progress;
   });
 }
 
 // Earlier releases read one lease from the state's own members, and keep away from the subscription while it holds. So
 // the lease that ends last is written there.
-std::string Progress::text() const {
-  Writer writer;
+std::string SubscriptionProgress::text() const {
+  JsonRecordWriter writer;
   progress_members(writer, *this);
   const auto last = std::max_element(leases.begin(), leases.end(), [](const BatchLease& a, const BatchLease& b) {
     return a.time.until < b.time.until;
   });
   std::vector<std::string> others;
   for (auto lease = leases.begin(); lease != leases.end(); ++lease) {
-    Writer other;
+    JsonRecordWriter other;
     write_lease(lease == last ? writer : other, *lease);
     if (lease != last) others.push_back(other.text());
   }

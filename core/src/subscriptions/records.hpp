@@ -1,4 +1,6 @@
 #pragma once
+// The records that a store keeps for subscriptions: the state that they all share, and each one's definition and
+// progress. A "held" delivery is one that has failed or must wait, and so has a row with a due time.
 // These records are stored as the texts of ISubscriptionTables. Readers ignore members that they do not know.
 
 #include <algorithm>
@@ -20,7 +22,7 @@ using Held = Tables::Held;
 
 /// The state that all subscriptions of a store share. Every transaction reads it first, and every one that writes saves
 /// it.
-struct Head {
+struct SharedSubscriptionState {
   /// Rises by one with each transaction that writes, so a relay can tell that others have written.
   std::int64_t turn{0};
   std::int64_t revision{0};  ///< The revision changes whenever a definition does.
@@ -30,20 +32,20 @@ struct Head {
   bool ordered{false};  ///< A relay has delivered in order by default.
   Timestamp latest{};   ///< The latest time that the store's clock has shown.
   /// Times before this may be readings of a clock that was behind.
-  std::optional<Timestamp> wrong_until{};
+  std::optional<Timestamp> clock_wrong_until{};
   /// When the clock was found to be right again.
   std::optional<Timestamp> corrected{};
 
   /// Notes a reading of the store's clock.
   void see(Timestamp now);
   /// Notes that the clock was set forward from `before` to `now`. Returns false when the step is too small to matter.
-  bool see_step(Timestamp before, Timestamp now);
+  bool record_clock_jump(Timestamp before, Timestamp now);
   /// Returns when a delivery's age starts. Nobody knows the age of one that was queued under a clock that was behind,
   /// so it begins to age when the clock is corrected, as finished events do (docs/concepts/clocks.md).
   [[nodiscard]] Timestamp age_start(Timestamp queued, Timestamp now) const;
 
   /// Returns nullopt if the store has no subscription.
-  [[nodiscard]] static std::optional<Head> parse(const std::string& text);
+  [[nodiscard]] static std::optional<SharedSubscriptionState> parse(const std::string& text);
   [[nodiscard]] std::string text() const;
 };
 
@@ -91,7 +93,7 @@ struct BatchLease {
 };
 
 /// Holds the part of a subscription's state that changes with deliveries.
-struct Progress {
+struct SubscriptionProgress {
   std::int64_t version{0};           ///< It rises by one whenever a lease gets a new version.
   std::vector<BatchLease> leases{};  ///< No two have the same owner.
   /// The ordering settings under which the held deliveries were made to wait.
@@ -128,7 +130,7 @@ struct Progress {
   [[nodiscard]] const BatchLease* first_lease(Timestamp now) const noexcept;
   /// Returns how many deliveries have ended without arriving.
   [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
-  [[nodiscard]] static Progress parse(const std::string& text);
+  [[nodiscard]] static SubscriptionProgress parse(const std::string& text);
   [[nodiscard]] std::string text() const;
 };
 
@@ -144,7 +146,7 @@ inline constexpr std::string_view kUnknownDestination = "unknown:";
 [[nodiscard]] Ids ids_in(const std::vector<Event>& events);
 /// Sorts the ids, and keeps the first `most` different ones.
 template <class Order>
-void keep_first(Ids& ids, std::size_t most, Order order) {
+void keep_first_distinct(Ids& ids, std::size_t most, Order order) {
   std::sort(ids.begin(), ids.end(), order);
   ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
   ids.resize(std::min(ids.size(), most));
@@ -184,7 +186,7 @@ template <class Row>
 
 /// A webhook has these retry delays by default, which give twelve attempts in about five days.
 inline constexpr std::string_view kWebhookRetry = "5s,1m,5m,30m,2h,5h,10h,24h";
-/// Returns how many attempts a delivery of the event has. `of_policy` is Progress::attempts.
+/// Returns how many attempts a delivery of the event has. `of_policy` is SubscriptionProgress::attempts.
 [[nodiscard]] std::int32_t attempts_of(const Subscription& subscription, const Event& event,
                                        std::int32_t of_policy) noexcept;
 

@@ -1,3 +1,7 @@
+// Background scans that find the events which fan-out (queueing each event for the subscriptions that want it) would
+// otherwise miss, because they were committed late or changed with plain SQL. A "mark" is the record that an event has
+// been fanned out.
+
 #include "scans.hpp"
 
 #include <algorithm>
@@ -37,65 +41,66 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
 
 bool is_paused_or_down(Transaction& txn, Id subscription) {
   const Definition* const definition = txn.catalog.find(subscription);
-  const Progress* const progress = txn.progress(subscription);
+  const SubscriptionProgress* const progress = txn.progress(subscription);
   return definition != nullptr && progress != nullptr && (definition->subscription.paused || progress->down_since);
 }
 
-bool has_newest(const Definition& definition) { return definition.newest.has_value(); }
+bool needs_upgrade(const Definition& definition) { return definition.newest.has_value(); }
 
 }  // namespace
 
 bool PendingScan::step(Transaction& txn, Ids& found) {
-  const Ids ids = txn.tables.unoffered(place_, kScannedRows);
+  const Ids ids = txn.tables.unoffered(resume_position_, kScannedRows);
   found.insert(found.end(), ids.begin(), ids.end());
-  return place_.has_value();
+  return resume_position_.has_value();
 }
 
 bool DueScan::step(Transaction& txn, Ids& found) {
   const auto read_page = [&](std::size_t rows) {
-    const Ids ids = txn.tables.unoffered(place_, rows);
+    const Ids ids = txn.tables.unoffered(resume_position_, rows);
     found.insert(found.end(), ids.begin(), ids.end());
-    if (place_ && place_->due <= txn.now) return true;
-    stopped_early_ = std::exchange(place_, std::nullopt).has_value();
+    if (resume_position_ && resume_position_->due <= txn.now) return true;
+    stopped_early_ = std::exchange(resume_position_, std::nullopt).has_value();
     return false;
   };
-  return (place_ || read_page(kFirstDueRows)) && read_page(kScannedRows);
+  return (resume_position_ || read_page(kFirstDueRows)) && read_page(kScannedRows);
 }
 
 bool DeliveryScan::step(Transaction& txn, Ids& found) {
-  if (subscriptions_.empty())
-    for (const auto& [id, oldest] : txn.with_deliveries()) subscriptions_.push_back(id);
+  if (subscriptions_to_scan_.empty())
+    for (const auto& [id, oldest] : txn.with_deliveries()) subscriptions_to_scan_.push_back(id);
   std::vector<Held> rows;
-  for (std::size_t asked = 0; !subscriptions_.empty() && asked < kScannedSubscriptions && rows.empty(); ++asked) {
-    const Id id = subscriptions_.back();
-    const Tables::Walk walk{kScannedRows, after_};
-    if (!in_queue_) {
+  for (std::size_t asked = 0; !subscriptions_to_scan_.empty() && asked < kScannedSubscriptions && rows.empty();
+       ++asked) {
+    const Id id = subscriptions_to_scan_.back();
+    const Tables::Walk walk{kScannedRows, resume_after_id_};
+    if (!is_scanning_queue_) {
       rows = txn.tables.held(id, walk);
     } else if (is_paused_or_down(txn, id)) {
       for (const Tables::Queued& queued : txn.tables.queued(id, walk)) rows.push_back({.event = queued.event});
     }
-    after_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
-    if (after_) continue;
-    if (in_queue_) subscriptions_.pop_back();
-    in_queue_ = !in_queue_;
+    resume_after_id_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
+    if (resume_after_id_) continue;
+    if (is_scanning_queue_) subscriptions_to_scan_.pop_back();
+    is_scanning_queue_ = !is_scanning_queue_;
   }
   const Ids ids = events_of(rows);
   EventCache cache(txn.tables, EventCache::Reads::offered_events);
   const std::vector<const Event*> events = cache.read(ids, 0);
   for (std::size_t at = 0; at < events.size(); ++at)
     if (has_changed(events[at], rows[at]) || is_rescheduled(rows[at], *events[at], txn.now)) found.push_back(ids[at]);
-  return !subscriptions_.empty();
+  return !subscriptions_to_scan_.empty();
 }
 
 bool TableScan::step(Transaction& txn, Ids& found) {
   Tables& tables = txn.tables;
-  const Tables::Walk walk{kScannedIds, after_};
+  const Tables::Walk walk{kScannedIds, resume_after_id_};
   const Ids rows = tables.event_ids(walk);
   const Ids marked = tables.marked(walk);
-  const Ids& ids = in_marks_ ? marked : rows;
+  const Ids& ids = is_scanning_marks_ ? marked : rows;
   const bool differ = rows != marked;
-  has_differed_ = has_differed_ || differ;
-  if (differ && !ids.empty() && in_marks_) {
+  have_ids_and_marks_differed_ = have_ids_and_marks_differed_ || differ;
+  if (differ && !ids.empty() && is_scanning_marks_) {
     std::unordered_set<Id> orphans(ids.begin(), ids.end());
     for (const Id id : rows) orphans.erase(id);
     for (const Event& event : events_among(tables, {}, Ids(orphans.begin(), orphans.end()), false))
@@ -106,9 +111,9 @@ bool TableScan::step(Transaction& txn, Ids& found) {
     for (const Event& event : events_among(tables, {}, tables.unmarked(ids.front(), ids.back(), kScannedIds), false))
       found.push_back(event.id);
   }
-  after_ = ids.size() == kScannedIds ? std::optional(ids.back()) : std::nullopt;
-  if (!after_) in_marks_ = std::exchange(has_differed_, false) && !in_marks_;
-  return after_ || in_marks_;
+  resume_after_id_ = ids.size() == kScannedIds ? std::optional(ids.back()) : std::nullopt;
+  if (!resume_after_id_) is_scanning_marks_ = std::exchange(have_ids_and_marks_differed_, false) && !is_scanning_marks_;
+  return resume_after_id_ || is_scanning_marks_;
 }
 
 void fan_out_all(IEventRepository& store, Catalog& catalog) {
@@ -124,14 +129,14 @@ void fan_out_all(IEventRepository& store, Catalog& catalog) {
   }
 }
 
-void mark_existing(IEventRepository& store) {
+void record_existing_events(IEventRepository& store) {
   Catalog catalog;
   scan_all<TableScan>(store, catalog, true);
 }
 
 // Relays of those releases marked the old events in the order of their ids. So all are marked if the newest one is.
 void upgrade(IEventRepository& store, Catalog& catalog) {
-  if (std::none_of(catalog.all().begin(), catalog.all().end(), has_newest)) return;
+  if (std::none_of(catalog.all().begin(), catalog.all().end(), needs_upgrade)) return;
   bool are_marked = true;
   read_txn(store, catalog, [&](Transaction& txn) {
     are_marked = std::all_of(catalog.all().begin(), catalog.all().end(), [&](const Definition& one) {
@@ -154,7 +159,7 @@ Ids events_awaiting_fan_out(Transaction& txn) {
   ids.insert(ids.end(), after_tail.begin(), after_tail.end());
   PendingScan scan;
   for (std::size_t steps = 1; scan.step(txn, ids) && steps < kMostSteps; ++steps) continue;
-  keep_first(ids, kMaxAwaitingFanOut, txn.by_id());
+  keep_first_distinct(ids, kMaxAwaitingFanOut, txn.by_id());
   return ids;
 }
 

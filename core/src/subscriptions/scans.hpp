@@ -16,10 +16,10 @@ namespace waybill::subscribed {
 class PendingScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool has_next_page() const noexcept { return place_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return resume_position_.has_value(); }
 
  private:
-  std::optional<Tables::PendingPlace> place_;
+  std::optional<Tables::PendingPlace> resume_position_;
 };
 
 /// Like PendingScan, but ends at the first page that reaches events whose time has not come. It therefore stays cheap
@@ -27,12 +27,12 @@ class PendingScan {
 class DueScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool has_next_page() const noexcept { return place_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return resume_position_.has_value(); }
   /// Returns whether the last search has ended before the last pending event.
   [[nodiscard]] bool stopped_early() const noexcept { return stopped_early_; }
 
  private:
-  std::optional<Tables::PendingPlace> place_;
+  std::optional<Tables::PendingPlace> resume_position_;
   bool stopped_early_{false};
 };
 
@@ -41,13 +41,13 @@ class DueScan {
 class DeliveryScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool has_next_page() const noexcept { return after_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return resume_after_id_.has_value(); }
 
  private:
   /// The subscriptions that had deliveries when the scan began and are still to be scanned. The last one is next.
-  Ids subscriptions_;
-  bool in_queue_{false};
-  std::optional<Id> after_;
+  Ids subscriptions_to_scan_;
+  bool is_scanning_queue_{false};
+  std::optional<Id> resume_after_id_;
 };
 
 /// Finds events without a mark, and then marks without an event. It reads all ids, so it is the last resort: for rows
@@ -55,12 +55,13 @@ class DeliveryScan {
 class TableScan {
  public:
   bool step(Transaction& txn, Ids& found);
-  [[nodiscard]] bool has_next_page() const noexcept { return after_.has_value(); }
+  [[nodiscard]] bool has_next_page() const noexcept { return resume_after_id_.has_value(); }
 
  private:
-  bool in_marks_{false};
-  bool has_differed_{false};  ///< If ids and marks were the same throughout, no mark is without an event.
-  std::optional<Id> after_;
+  bool is_scanning_marks_{false};
+  bool have_ids_and_marks_differed_{
+      false};  ///< If ids and marks were the same throughout, no mark is without an event.
+  std::optional<Id> resume_after_id_;
 };
 
 struct ScanStep {
@@ -90,7 +91,7 @@ ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& f
 /// Fans out all events that exist now, as a relay would, in short transactions.
 void fan_out_all(IEventRepository& store, Catalog& catalog);
 /// Marks all events of a store that has no subscription yet, so that the first one can tell old events from new ones.
-void mark_existing(IEventRepository& store);
+void record_existing_events(IEventRepository& store);
 /// Marks the existing events for subscriptions that an earlier release has added (Definition::newest), if `catalog` has
 /// any.
 void upgrade(IEventRepository& store, Catalog& catalog);

@@ -1,3 +1,6 @@
+// Generates, validates and rotates the secrets with which a subscription's webhooks are signed. After a rotation, the
+// old secret goes on signing for an "overlap", so that the receiver has time to switch.
+
 #include <algorithm>
 #include <utility>
 

@@ -1,3 +1,7 @@
+// An event loop in which one thread delivers to all webhook subscriptions, and the transport that opens a
+// subscription's destination at its first use. A "turn" is one non-blocking call that lets a subscription begin
+// deliveries and collect answers.
+
 #include "sender_loop.hpp"
 
 #include <algorithm>
@@ -9,9 +13,9 @@
 namespace waybill::subscribed {
 
 void TransportOnDemand::try_to_open() try {
-  if (!transport_ && !failure_) open_now();
+  if (!transport_ && !open_error_) open_now();
 } catch (const std::exception& error) {
-  failure_ = error.what();
+  open_error_ = error.what();
 }
 
 bool TransportOnDemand::share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
@@ -25,7 +29,7 @@ bool TransportOnDemand::share_poller(std::shared_ptr<IPoller>& poller, const std
 
 std::vector<Outcome> TransportOnDemand::deliver(std::span<const Event> events, Duration budget) {
   try_to_open();
-  if (!transport_) throw TransportError(std::exchange(failure_, std::nullopt).value_or(""));
+  if (!transport_) throw TransportError(std::exchange(open_error_, std::nullopt).value_or(""));
   return transport_->deliver(events, budget);
 }
 
@@ -35,22 +39,22 @@ ISender* TransportOnDemand::window_sender() {
 }
 
 /// Only the thread in run() uses this.
-struct SenderLoop::Running {
+struct SenderLoop::LoopState {
   std::unordered_map<const Dispatcher*, Member> members;
   std::vector<const Dispatcher*> turns;                     ///< These get a turn before the next wait.
   std::multimap<Duration, const Dispatcher*> rate_wakeups;  ///< At these times a rate lets an event begin.
   /// Nothing tells a sender of a pause or an interrupt, so all dispatchers get a turn periodically. This is the time of
   /// the next such round.
-  Duration round_at{steady_time() + kInterruptLook};
+  Duration next_periodic_turn_at{steady_time() + kInterruptLook};
   std::shared_ptr<IPoller> poller;
 };
 
 bool SenderLoop::add(Member dispatcher) {
   std::unique_lock lock(mutex_);
-  added_.push_back(std::move(dispatcher));
+  added_dispatchers_.push_back(std::move(dispatcher));
   if (!std::exchange(is_running_, true)) return true;
   was_added_.notify_one();
-  const std::shared_ptr<IPoller> poller = added_.size() == 1 ? poller_.lock() : nullptr;
+  const std::shared_ptr<IPoller> poller = added_dispatchers_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
   return false;
@@ -58,43 +62,43 @@ bool SenderLoop::add(Member dispatcher) {
 
 void SenderLoop::note_ready(const Dispatcher* key) {
   std::unique_lock lock(mutex_);
-  ready_.push_back(key);
-  const std::shared_ptr<IPoller> poller = ready_.size() == 1 ? poller_.lock() : nullptr;
+  ready_dispatchers_.push_back(key);
+  const std::shared_ptr<IPoller> poller = ready_dispatchers_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
 }
 
 std::vector<SenderLoop::Member> SenderLoop::take_blocking() {
   const std::lock_guard lock(mutex_);
-  return std::exchange(blocking_, {});
+  return std::exchange(blocking_dispatchers_, {});
 }
 
 // Takes in the dispatchers that other threads have added or reported as ready. If none is left to serve, it returns
 // false, and the next add() asks for another run.
-bool SenderLoop::take_pending_dispatchers(Running& running) {
+bool SenderLoop::take_pending_dispatchers(LoopState& running) {
   const std::lock_guard lock(mutex_);
   if (running.poller)
     poller_ = running.poller;
   else
     running.poller = poller_.lock();
-  for (Member& dispatcher : std::exchange(added_, {})) {
+  for (Member& dispatcher : std::exchange(added_dispatchers_, {})) {
     const Dispatcher* const key = running.turns.emplace_back(dispatcher.get());
     running.members[key] = std::move(dispatcher);
   }
-  running.turns.insert(running.turns.end(), ready_.begin(), ready_.end());
-  ready_.clear();
+  running.turns.insert(running.turns.end(), ready_dispatchers_.begin(), ready_dispatchers_.end());
+  ready_dispatchers_.clear();
   is_running_ = !running.members.empty();
   return is_running_;
 }
 
-void SenderLoop::take_turn(Running& running, const Dispatcher* key) {
+void SenderLoop::take_turn(LoopState& running, const Dispatcher* key) {
   const auto member = running.members.find(key);
   if (member == running.members.end()) return;
   const Member dispatcher = member->second;
   if (!transport_of(*dispatcher).share_poller(running.poller, [this, key] { note_ready(key); })) {
     running.members.erase(member);
     std::unique_lock lock(mutex_);
-    blocking_.push_back(dispatcher);
+    blocking_dispatchers_.push_back(dispatcher);
     lock.unlock();
     return dispatcher->options().on_outcomes();  // The next step hands it out.
   }
@@ -105,28 +109,29 @@ void SenderLoop::take_turn(Running& running, const Dispatcher* key) {
 }
 
 void SenderLoop::run() {
-  Running running;
-  auto& [members, turns, rate_wakeups, round_at, poller] = running;
+  LoopState running;
+  auto& [members, turns, rate_wakeups, next_periodic_turn_at, poller] = running;
   while (take_pending_dispatchers(running)) {
     const Duration now = steady_time();
     for (; !rate_wakeups.empty() && rate_wakeups.begin()->first <= now; rate_wakeups.erase(rate_wakeups.begin()))
       turns.push_back(rate_wakeups.begin()->second);
-    if (now >= round_at) {
-      round_at = now + kInterruptLook;
+    if (now >= next_periodic_turn_at) {
+      next_periodic_turn_at = now + kInterruptLook;
       for (const auto& [key, dispatcher] : members) turns.push_back(key);
     }
     std::unordered_set<const Dispatcher*> served;
     for (const Dispatcher* key : std::exchange(turns, {}))
       if (served.insert(key).second) take_turn(running, key);
     if (!take_pending_dispatchers(running)) return;
-    const Duration next = rate_wakeups.empty() ? round_at : std::min(round_at, rate_wakeups.begin()->first);
+    const Duration next =
+        rate_wakeups.empty() ? next_periodic_turn_at : std::min(next_periodic_turn_at, rate_wakeups.begin()->first);
     const Duration wait = turns.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
     // Without a poller, only destinations that can't be opened are left, and their rates make them wait.
     if (poller) {
       poller->poll(wait);
     } else {
       std::unique_lock lock(mutex_);
-      was_added_.wait_for(lock, wait, [this] { return !added_.empty(); });
+      was_added_.wait_for(lock, wait, [this] { return !added_dispatchers_.empty(); });
     }
   }
 }

@@ -34,7 +34,7 @@ class TransportOnDemand final : public ITransport {
   std::function<std::unique_ptr<ITransport>()> open_;
   std::unique_ptr<ITransport> transport_;
   /// The error from opening. The next deliver() throws it instead of trying again.
-  std::optional<std::string> failure_;
+  std::optional<std::string> open_error_;
   std::atomic<bool> shares_thread_;
   bool has_poller_{false};
 };
@@ -63,19 +63,19 @@ class SenderLoop {
   [[nodiscard]] std::vector<Member> take_blocking();
 
  private:
-  struct Running;
+  struct LoopState;
 
-  [[nodiscard]] bool take_pending_dispatchers(Running& running);
-  void take_turn(Running& running, const Dispatcher* key);
+  [[nodiscard]] bool take_pending_dispatchers(LoopState& running);
+  void take_turn(LoopState& running, const Dispatcher* key);
   void note_ready(const Dispatcher* key);
 
   std::mutex mutex_;
   std::condition_variable was_added_;
   bool is_running_{false};
-  std::vector<Member> added_;
+  std::vector<Member> added_dispatchers_;
   /// These dispatchers may have been destroyed, so the pointers serve only as keys.
-  std::vector<const Dispatcher*> ready_;
-  std::vector<Member> blocking_;
+  std::vector<const Dispatcher*> ready_dispatchers_;
+  std::vector<Member> blocking_dispatchers_;
   /// The senders own the poller, so its connections are closed with the last sender.
   std::weak_ptr<IPoller> poller_;
 };

@@ -17,7 +17,7 @@ namespace waybill::subscribed {
 /// decide which destinations are the slow ones.
 class SharedSlots {
  public:
-  explicit SharedSlots(std::size_t total) : total_(total) {}
+  explicit SharedSlots(std::size_t total) : total_slots_(total) {}
 
   /// Returns the slots that a window uses. Large events count for more, which bounds the memory of all windows too.
   [[nodiscard]] static std::size_t used_by(Dispatcher& dispatcher) {
@@ -27,19 +27,19 @@ class SharedSlots {
     return std::max(dispatcher.beside()->slots_needed(load), load.bytes / kBytesOfSlot);
   }
 
-  void take(std::size_t slots) noexcept { used_ += slots; }
+  void take(std::size_t slots) noexcept { used_slots_ += slots; }
   /// Returns how many more events a subscription may claim that uses `own` slots.
   [[nodiscard]] std::size_t room(std::size_t own) const noexcept {
     constexpr std::size_t kParts = 16;
-    const std::size_t free = total_ - std::min(total_, used_);
-    if (2 * free > total_) return SIZE_MAX;
+    const std::size_t free = total_slots_ - std::min(total_slots_, used_slots_);
+    if (2 * free > total_slots_) return SIZE_MAX;
     const std::size_t share = (free + kParts - 1) / kParts;
     return share - std::min(share, own);
   }
 
  private:
-  std::size_t total_;
-  std::size_t used_{0};
+  std::size_t total_slots_;
+  std::size_t used_slots_{0};
 };
 
 }  // namespace waybill::subscribed

@@ -1,3 +1,5 @@
+// Validates a subscription's definition, and matches events against its filter.
+
 #include "waybill/subscription.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// Implements SubscriptionRelay, whose steps deliver a store's events to all of its subscriptions. "Fan-out" is queueing
+// a delivery of each new event for every subscription that wants it.
+
 #include "waybill/subscription_relay.hpp"
 
 #include <algorithm>
@@ -25,7 +28,7 @@ constexpr Pacing kPendingPacing{50, std::chrono::milliseconds{1500}, kLongestPau
 constexpr Pacing kDeliveryPacing{20, std::chrono::milliseconds{500}, kLongestPause};
 constexpr Pacing kTablePacing{50, std::chrono::milliseconds{1500}, kLongestPause};
 
-std::function<double()> with_mutex(std::function<double()> random) {
+std::function<double()> thread_safe_random(std::function<double()> random) {
   return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
     const std::lock_guard lock(*mutex);
     return random();
@@ -58,7 +61,7 @@ class SubscriptionRelay::Impl {
   Step step(std::size_t room, bool is_running);
   void look_everywhere() {
     for_each_scan([](auto& scan) { scan.hurry(); });
-    refreshes_.make_due();
+    refresh_pacer_.make_due();
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return open_leases_.size(); }
   void stop_dispatchers(void (Dispatcher::*tell)() noexcept) {
@@ -83,7 +86,7 @@ class SubscriptionRelay::Impl {
   void follow_clock(Timestamp now);
   [[nodiscard]] bool is_heartbeat_due() const;
   bool write_with_heartbeat(const subscribed::Work& work);
-  void update_watch();
+  void update_outage_watch();
   void follow_gates();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
@@ -101,38 +104,39 @@ class SubscriptionRelay::Impl {
 
   IEventRepository& store_;
   subscribed::WorkerContext context_;
-  UndeliveredLog undelivered_;
+  UndeliveredLog undelivered_log_;
   OutageWatch outages_;
   subscribed::Catalog catalog_;
-  subscribed::SenderLoop loop_;         ///< Senders refer to it, so it is declared before those who own them.
+  subscribed::SenderLoop sender_loop_;  ///< Senders refer to it, so it is declared before those who own them.
   subscribed::OpenLeases open_leases_;  ///< Only steps change the map, and they hold the mutex for that.
   subscribed::Expiry expiry_;
   subscribed::Workers workers_{context_, open_leases_, expiry_};
   std::mutex mutex_;
-  bool is_stopping_{false};           ///< The mutex guards this flag.
-  std::optional<std::int64_t> turn_;  ///< The workers know all changes up to this Head::turn.
-  bool has_any_{false};
-  bool is_stale_{false};     ///< Others have written since the last refresh.
-  bool more_events_{false};  ///< fan_out() has more to do.
-  subscribed::Ids found_;    ///< Scans have found these ids for fan_out().
+  bool is_stopping_{false};  ///< The mutex guards this flag.
+  std::optional<std::int64_t>
+      last_seen_turn_;  ///< The workers know all changes up to this SharedSubscriptionState::turn.
+  bool has_subscriptions_{false};
+  bool are_due_times_stale_{false};  ///< Others have written since the last refresh.
+  bool has_more_to_fan_out_{false};  ///< fan_out() has more to do.
+  subscribed::Ids ids_for_fan_out_;  ///< Scans have found these ids for fan_out().
   std::optional<std::int64_t> commits_;
   const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
   subscribed::PacedScan<subscribed::DueScan> due_scan_{subscribed::kDuePacing, stopwatch_};
   subscribed::PacedScan<subscribed::PendingScan> pending_scan_{subscribed::kPendingPacing, stopwatch_};
   subscribed::PacedScan<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
   subscribed::PacedScan<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
-  Pacer refreshes_{subscribed::kRefreshPacing, stopwatch_};
-  Duration periodic_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
+  Pacer refresh_pacer_{subscribed::kRefreshPacing, stopwatch_};
+  Duration periodic_tasks_due_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
   // The number of expired deliveries that were not logged yet.
-  std::size_t expired_{0};
-  StepDetector steps_;
+  std::size_t expired_count_{0};
+  StepDetector clock_step_detector_;
 };
 
 void SubscriptionRelay::Impl::open() {
   for (const auto& [subscription, start] : context_.options.configured)
-    subscribed::store_configured(store_, subscription, start, context_.log);
-  has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) { follow(txn); });
-  update_watch();
+    subscribed::store_configured_subscription(store_, subscription, start, context_.log);
+  has_subscriptions_ = read_txn(store_, catalog_, [&](Transaction& txn) { follow(txn); });
+  update_outage_watch();
   for (auto& [id, worker] : workers_.all())
     if (worker.subscription().configured) worker.open(store_.now());
 }
@@ -140,14 +144,14 @@ void SubscriptionRelay::Impl::open() {
 // The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
 // the future.
 void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
-  const ClockReading clock = steps_.read(now, time());
+  const ClockReading clock = clock_step_detector_.read(now, time());
   if (clock.has_stepped_back()) {
-    periodic_at_ = Duration::min();
+    periodic_tasks_due_at_ = Duration::min();
     workers_.make_busy_workers_due();
-  } else if (has_any_ && clock.has_stepped_forward()) {
-    write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::follow_step_forward(txn, clock.unstepped); });
+  } else if (has_subscriptions_ && clock.has_stepped_forward()) {
+    write_txn(store_, catalog_, [&](Transaction& txn) { subscribed::adjust_for_clock_jump(txn, clock.unstepped); });
   }
-  steps_.accept();
+  clock_step_detector_.accept();
 }
 
 bool SubscriptionRelay::Impl::is_heartbeat_due() const {
@@ -178,13 +182,13 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work)
 }
 
 void SubscriptionRelay::Impl::follow(Transaction& txn) {
-  is_stale_ = is_stale_ || turn_ != txn.head.turn;
-  turn_ = txn.head.turn;
+  are_due_times_stale_ = are_due_times_stale_ || last_seen_turn_ != txn.head.turn;
+  last_seen_turn_ = txn.head.turn;
   workers_.follow(txn);
 }
 
 // Call it outside a transaction, because the watch calls the store while it holds its own lock.
-void SubscriptionRelay::Impl::update_watch() {
+void SubscriptionRelay::Impl::update_outage_watch() {
   if (auto destinations = workers_.take_destinations()) outages_.follow(std::move(*destinations));
 }
 
@@ -200,18 +204,18 @@ void SubscriptionRelay::Impl::follow_gates() {
   write_with_heartbeat([&](Transaction& txn) {
     txn.load_progress(ceased);
     for (const Id id : ceased)
-      if (const subscribed::Progress* known = txn.progress(id); known != nullptr && known->failing_since)
+      if (const subscribed::SubscriptionProgress* known = txn.progress(id); known != nullptr && known->failing_since)
         txn.change_progress(id).failing_since.reset();
   });
 }
 
 // The workers know what this relay has done, but not what other processes have queued or released.
 void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
-  if (!is_stale_ || !refreshes_.is_due()) return;
-  refreshes_.begin();
+  if (!are_due_times_stale_ || !refresh_pacer_.is_due()) return;
+  refresh_pacer_.begin();
   for (const auto& [id, when] : txn.tables.next_times()) workers_.set_work_at(id, std::min(workers_.work_at(id), when));
-  is_stale_ = false;
-  refreshes_.end();
+  are_due_times_stale_ = false;
+  refresh_pacer_.end();
 }
 
 // Returns whether there are outcomes to record.
@@ -229,7 +233,7 @@ bool SubscriptionRelay::Impl::collect_due(bool all) {
 // Finds out, without taking the write lock, whether there is anything to write.
 bool SubscriptionRelay::Impl::has_work_to_write(std::size_t room) {
   bool work = false;
-  has_any_ = read_txn(store_, catalog_, [&](Transaction& txn) {
+  has_subscriptions_ = read_txn(store_, catalog_, [&](Transaction& txn) {
     follow(txn);
     refresh_due_times(txn);
     work = (room > 0 && workers_.can_claim_any(txn.now)) || subscribed::has_fan_out_work(txn);
@@ -243,9 +247,9 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_
   follow_clock(begun);
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages are stored before outcomes, or a crash could leave a destination paused with no event left to probe it.
-  if (has_any_ && is_running && outages_.look(store_, time())) follow_gates();
-  if (has_any_ && !is_running) outages_.last_look(store_);
-  if (is_running && has_any_) {
+  if (has_subscriptions_ && is_running && outages_.look(store_, time())) follow_gates();
+  if (has_subscriptions_ && !is_running) outages_.last_look(store_);
+  if (is_running && has_subscriptions_) {
     run_periodic_tasks();
     expire_some();
     scan();
@@ -255,24 +259,25 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_
   if (is_held) room = 0;
   Step step;
   workers_.count_slots();
-  if (has_outcomes || (is_running && (more_events_ || !found_.empty() || has_work_to_write(room)))) {
+  if (has_outcomes || (is_running && (has_more_to_fan_out_ || !ids_for_fan_out_.empty() || has_work_to_write(room)))) {
     (void)collect_due(true);  // Those that are not due yet share the commit.
     ExchangeOutcome done;
-    has_any_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, is_running); });
+    has_subscriptions_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, is_running); });
     apply_committed(done, step);
   }
-  undelivered_.flush_if_due(begun, context_.log);
+  undelivered_log_.flush_if_due(begun, context_.log);
   schedule_blocking_deliveries(room, is_running, step);
-  update_watch();
-  if (!has_any_) {
+  update_outage_watch();
+  if (!has_subscriptions_) {
     workers_.clear();
-    found_.clear();
+    ids_for_fan_out_.clear();
   }
-  if (!is_running || !has_any_) return step;
+  if (!is_running || !has_subscriptions_) return step;
   // An exception here would drop the new deliveries. Their windows count them as running, so none would start again.
   const Timestamp now = store_time_or(store_, begun);
   set_next_due(step, room - std::min(room, step.deliveries.size()), now);
-  if (is_held && step.result.next_due) step.result.next_due = std::min(*step.result.next_due, now + kAskToDeliverEvery);
+  if (is_held && step.result.next_due)
+    step.result.next_due = std::min(*step.result.next_due, now + kMayDeliverPollInterval);
   return step;
 }
 
@@ -281,8 +286,8 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, 
   subscribed::Leases leases(txn, context_.options.relay, open_leases_, done);
   leases.settle(!is_running);
   for (const Id id : done.settled)
-    if (is_ahead(open_leases_.at(id)->claim.time, txn.now)) periodic_at_ = Duration::min();
-  done.found = found_;
+    if (is_ahead(open_leases_.at(id)->claim.time, txn.now)) periodic_tasks_due_at_ = Duration::min();
+  done.found = ids_for_fan_out_;
   if (is_running) {
     refresh_due_times(txn);
     txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
@@ -292,7 +297,7 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, 
     // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
     if (room > 0)
       leases.claim(workers_.next_to_claim(done, txn.now), room, workers_.slots(),
-                   steps_.read(txn.now, time()).unstepped);
+                   clock_step_detector_.read(txn.now, time()).unstepped);
   }
   done.more_events = done.more_events || txn.has_noted_changes;
   done.unwanted = txn.unwanted;
@@ -307,7 +312,7 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
     const std::string_view name = lease->dispatcher->name_of(0);
     const Outcomes::Origin& origin = lease->done.origins[place];
     telemetry.count("events_dead_total", {name, origin.event_type}, 1);
-    undelivered_.add_dead(name, origin.event_no, lease->done.settlements[place].reason);
+    undelivered_log_.add_dead(name, origin.event_no, lease->done.settlements[place].reason);
   }
   result.dead = done.died.size();
   for (const auto& lease : done.recovered) {
@@ -326,7 +331,7 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
   }
   if (done.unwanted != 0) telemetry.count("events_unwanted_total", {}, done.unwanted);
   for (const auto& [id, lease] : open_leases_) {
-    if (has_any_ && !done.settled.contains(id)) continue;
+    if (has_subscriptions_ && !done.settled.contains(id)) continue;
     add(result, lease->done.counts);
     result.settled += lease->done.settlements.size();
     lease->done = {.observer = std::move(lease->done.observer)};
@@ -338,9 +343,9 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
     const std::lock_guard lock(mutex_);
     std::erase_if(open_leases_, [](const auto& one) { return one.second->is_over(); });
   }
-  turn_ = done.turn;
-  more_events_ = done.more_events;
-  found_ = std::move(done.found);
+  last_seen_turn_ = done.turn;
+  has_more_to_fan_out_ = done.more_events;
+  ids_for_fan_out_ = std::move(done.found);
 }
 
 void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step) {
@@ -375,14 +380,14 @@ void SubscriptionRelay::Impl::schedule_delivery(const std::shared_ptr<Dispatcher
     step.deliveries.emplace_back([dispatcher] {
       while (dispatcher->deliver(kInterruptLook)) continue;
     });
-  else if (loop_.add(dispatcher))
-    step.deliveries.emplace_back([this] { loop_.run(); });
+  else if (sender_loop_.add(dispatcher))
+    step.deliveries.emplace_back([this] { sender_loop_.run(); });
 }
 
 // A webhook that sends batches needs a thread of its own, which shows only when it is opened. If the relay has no
 // thread to spare, the webhook's events are released, and its next claim waits for a thread.
 void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step) {
-  for (const std::shared_ptr<Dispatcher>& dispatcher : loop_.take_blocking()) {
+  for (const std::shared_ptr<Dispatcher>& dispatcher : sender_loop_.take_blocking()) {
     if (is_running && step.deliveries.size() < room) {
       schedule_delivery(dispatcher, step);
       continue;
@@ -397,14 +402,14 @@ void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, boo
 void SubscriptionRelay::Impl::scan() {
   commits_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
-    if (found_.empty() && (!more_events_ || scan.is_overdue()))
-      scan.step_if_due(store_, catalog_, commits_, !open_leases_.empty(), found_);
+    if (ids_for_fan_out_.empty() && (!has_more_to_fan_out_ || scan.is_overdue()))
+      scan.step_if_due(store_, catalog_, commits_, !open_leases_.empty(), ids_for_fan_out_);
   });
 }
 
 void SubscriptionRelay::Impl::run_periodic_tasks() {
-  if (time() < periodic_at_) return;
-  periodic_at_ = time() + subscribed::kPeriodicInterval;
+  if (time() < periodic_tasks_due_at_) return;
+  periodic_tasks_due_at_ = time() + subscribed::kPeriodicInterval;
   for (auto& [id, worker] : workers_.all()) worker.close_if_unused();
   subscribed::upgrade(store_, catalog_);
   expiry_.search(store_, catalog_);
@@ -424,22 +429,22 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
 
 void SubscriptionRelay::Impl::expire_some() {
   if (!expiry_.has_work()) return;
-  expired_ += expiry_.step(store_, catalog_);
-  if (expiry_.has_work() || expired_ == 0) return;
+  expired_count_ += expiry_.step(store_, catalog_);
+  if (expiry_.has_work() || expired_count_ == 0) return;
   if (context_.log)
-    context_.log(LogLevel::warning, std::to_string(expired_) +
+    context_.log(LogLevel::warning, std::to_string(expired_count_) +
                                         " deliveries to subscriptions have expired: they waited longer than max_age");
-  expired_ = 0;
+  expired_count_ = 0;
 }
 
 void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timestamp now) {
   StepResult& result = step.result;
   const Duration at = time();
   const auto by_store_clock = [&](Duration due) { return now + (std::max(due, at) - at); };
-  Timestamp next = by_store_clock(periodic_at_);
-  if (is_stale_) next = std::min(next, now + refreshes_.left());
+  Timestamp next = by_store_clock(periodic_tasks_due_at_);
+  if (are_due_times_stale_) next = std::min(next, now + refresh_pacer_.left());
   if (const auto look = outages_.next_look()) next = std::min(next, by_store_clock(*look));
-  result.more = more_events_ || expiry_.has_work();
+  result.more = has_more_to_fan_out_ || expiry_.has_work();
   workers_.count_slots();
   for (const auto& [id, lease] : open_leases_) {
     lease->dispatcher->beside()->expect_more(workers_.work_at(id) <= now);
@@ -447,7 +452,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
     result.more = result.more || !lease->done.settlements.empty();
   }
-  result.limited = is_stale_;
+  result.limited = are_due_times_stale_;
   // If the next step follows at once, no time is needed, and finding it would cost more than the step.
   for (auto one = workers_.busy().begin(); one != workers_.busy().end() && !result.more; ++one) {
     const Worker& worker = *one->second;
@@ -476,8 +481,8 @@ SubscriptionRelay::SubscriptionRelay(IEventRepository& repository, SubscriptionO
   for (const auto& [subscription, start] : options.configured) require_valid(subscription);
   (void)Dispatcher(std::vector<Route>(1), options.relay, random, telemetry, log);  // A Dispatcher checks the options.
   impl_ = std::make_unique<Impl>(
-      repository, subscribed::WorkerContext{std::move(options), subscribed::with_mutex(std::move(random)), telemetry,
-                                            std::move(log)});
+      repository, subscribed::WorkerContext{std::move(options), subscribed::thread_safe_random(std::move(random)),
+                                            telemetry, std::move(log)});
 }
 
 SubscriptionRelay::~SubscriptionRelay() = default;

@@ -1,3 +1,6 @@
+// Implements the public class Subscriptions, with which programs add, change and remove a store's subscriptions, and
+// list, retry, replay or cancel their deliveries.
+
 #include "waybill/subscriptions.hpp"
 
 #include <algorithm>
@@ -104,7 +107,7 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
   Catalog catalog;
   // Existing events are marked here, once. Whatever has no mark afterwards is new, whatever its id and its times.
   if (!read_catalog(store_, catalog))
-    mark_existing(store_);
+    record_existing_events(store_);
   else if (catalog.find(subscription.name) == nullptr)
     fan_out_all(store_, catalog);
   bool added = false;
@@ -112,7 +115,7 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
     added = catalog.find(subscription.name) == nullptr;
     if (!added) return;
     const Id id = txn.tables.insert({0, subscription.name, Definition{0, subscription, txn.now, start}.text()});
-    Progress& progress = txn.change_progress(id);
+    SubscriptionProgress& progress = txn.change_progress(id);
     // Until a store has a subscription, routes don't list the events that they claim as changed. So the first
     // subscription must always catch up.
     if (std::exchange(txn.emptied, false) || start.from != SubscriptionStart::From::now)
@@ -252,10 +255,10 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
       std::erase_if(chosen, [&](Event event) {
         const auto delivery = deliveries.find(event.id);
         if (delivery == deliveries.end()) return has_state_conditions(filter);
-        show_delivery(event, delivery->second, definition.subscription);
-        return !fits_state(filter, event, txn.now);
+        overlay_delivery_state(event, delivery->second, definition.subscription);
+        return !matches_state_conditions(filter, event, txn.now);
       });
-      queued = queue_again(txn, definition, std::move(chosen));
+      queued = requeue_wanted_events(txn, definition, std::move(chosen));
     });
     count += queued;
   }

@@ -1,3 +1,6 @@
+// Runs read and write transactions on a store's subscriptions. It caches their definitions from one transaction to the
+// next (the Catalog), and saves the states that a transaction has changed.
+
 #include "transaction.hpp"
 
 #include <algorithm>
@@ -6,7 +9,7 @@
 
 namespace waybill::subscribed {
 
-void Catalog::refresh(Tables& tables, const Head& head) {
+void Catalog::refresh(Tables& tables, const SharedSubscriptionState& head) {
   if (revision_ == head.revision) return;
   std::vector<Tables::Row> rows = tables.rows();
   std::sort(rows.begin(), rows.end(), [](const Tables::Row& a, const Tables::Row& b) { return a.name < b.name; });
@@ -14,32 +17,32 @@ void Catalog::refresh(Tables& tables, const Head& head) {
   std::unordered_map<Id, std::size_t> places;
   for (const Tables::Row& row : rows) {
     // Usually one definition among thousands has changed.
-    const auto known = places_.find(row.id);
-    const bool is_same = known != places_.end() && rows_[known->second].name == row.name &&
-                         rows_[known->second].definition == row.definition;
+    const auto known = index_by_id_.find(row.id);
+    const bool is_same = known != index_by_id_.end() && stored_rows_[known->second].name == row.name &&
+                         stored_rows_[known->second].definition == row.definition;
     places.emplace(row.id, definitions.size());
-    definitions.push_back(is_same ? all_[known->second] : Definition::parse_or_pause(row));
+    definitions.push_back(is_same ? definitions_[known->second] : Definition::parse_or_pause(row));
   }
-  all_ = std::move(definitions);
-  rows_ = std::move(rows);
-  places_ = std::move(places);
+  definitions_ = std::move(definitions);
+  stored_rows_ = std::move(rows);
+  index_by_id_ = std::move(places);
   revision_ = head.revision;
-  filters_.rebuild(all_);
-  needs_payloads_ = std::any_of(all_.begin(), all_.end(),
+  filters_.rebuild(definitions_);
+  needs_payloads_ = std::any_of(definitions_.begin(), definitions_.end(),
                                 [](const Definition& one) { return !one.subscription.wants.members.empty(); });
-  has_ordered_ = std::any_of(all_.begin(), all_.end(),
+  has_ordered_ = std::any_of(definitions_.begin(), definitions_.end(),
                              [](const Definition& one) { return one.subscription.order == Ordering::aggregate; });
 }
 
 const Definition* Catalog::find(std::string_view name) const {
-  const auto found = std::partition_point(all_.begin(), all_.end(),
+  const auto found = std::partition_point(definitions_.begin(), definitions_.end(),
                                           [&](const Definition& one) { return one.subscription.name < name; });
-  return found != all_.end() && found->subscription.name == name ? &*found : nullptr;
+  return found != definitions_.end() && found->subscription.name == name ? &*found : nullptr;
 }
 
 const Definition* Catalog::find(Id id) const {
-  const auto found = places_.find(id);
-  return found != places_.end() ? &all_[found->second] : nullptr;
+  const auto found = index_by_id_.find(id);
+  return found != index_by_id_.end() ? &definitions_[found->second] : nullptr;
 }
 
 const Definition& Catalog::get(std::string_view name) const {
@@ -49,22 +52,22 @@ const Definition& Catalog::get(std::string_view name) const {
 
 void Catalog::find_recipients(const Event& event, Ids& recipients) {
   recipients.clear();
-  for (const std::size_t at : filters_.matching(all_, event))
-    if (all_[at].reaches(event)) recipients.push_back(all_[at].id);
+  for (const std::size_t at : filters_.matching(definitions_, event))
+    if (definitions_[at].reaches(event)) recipients.push_back(definitions_[at].id);
 }
 
-const Progress* Transaction::progress(Id subscription) {
+const SubscriptionProgress* Transaction::progress(Id subscription) {
   const auto [place, is_new] = progresses.try_emplace(subscription);
-  std::optional<Progress>& known = place->second;
+  std::optional<SubscriptionProgress>& known = place->second;
   if (is_new)
-    if (const std::optional<std::string> text = tables.state(subscription)) known = Progress::parse(*text);
+    if (const std::optional<std::string> text = tables.state(subscription)) known = SubscriptionProgress::parse(*text);
   return known ? &*known : nullptr;
 }
 
 void Transaction::load_progress(Ids subscriptions) {
   std::erase_if(subscriptions, [&](Id id) { return !progresses.try_emplace(id).second; });
   if (subscriptions.empty()) return;
-  for (const auto& [id, text] : tables.states(subscriptions)) progresses[id] = Progress::parse(text);
+  for (const auto& [id, text] : tables.states(subscriptions)) progresses[id] = SubscriptionProgress::parse(text);
 }
 
 void Transaction::load_all_progress() {
@@ -90,9 +93,9 @@ void Transaction::redefine(const Definition& definition) {
   changed = true;
 }
 
-Progress& Transaction::change_progress(Id subscription) {
+SubscriptionProgress& Transaction::change_progress(Id subscription) {
   (void)progress(subscription);
-  std::optional<Progress>& known = progresses[subscription];
+  std::optional<SubscriptionProgress>& known = progresses[subscription];
   changed_progresses.insert(subscription);
   changed = true;
   return known ? *known : known.emplace();
@@ -107,12 +110,12 @@ namespace {
 
 /// Returns nullopt if the store has no subscription, unless `first` is set.
 std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp now, bool first) {
-  std::optional<Head> head = Head::parse(tables.head());
+  std::optional<SharedSubscriptionState> head = SharedSubscriptionState::parse(tables.head());
   const bool is_empty = !head;
   if (is_empty && !first) return std::nullopt;
   if (is_empty) {
     const Ids newest = tables.event_ids({1, std::nullopt, true});
-    head = Head{1, 0, newest.empty() ? std::nullopt : std::optional(newest.front())};
+    head = SharedSubscriptionState{1, 0, newest.empty() ? std::nullopt : std::optional(newest.front())};
   }
   catalog.refresh(tables, *head);
   head->see(now);
@@ -122,7 +125,7 @@ std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp 
 void save_progress(Transaction& txn) {
   Tables::BySubscription<std::string> states;
   for (const Id id : txn.changed_progresses) {
-    const Progress& progress = txn.change_progress(id);
+    const SubscriptionProgress& progress = txn.change_progress(id);
     if (progress.catch_up_to)
       txn.tables.set_state(id, progress.text(), true);
     else

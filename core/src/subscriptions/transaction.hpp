@@ -12,12 +12,12 @@
 namespace waybill::subscribed {
 
 /// A cache of all subscriptions' definitions. Thread-compatible. Keep it from one transaction to the next: it reads the
-/// definitions again only when Head::revision has changed.
+/// definitions again only when SharedSubscriptionState::revision has changed.
 class Catalog {
  public:
   /// Reads the definitions if the revision has changed.
-  void refresh(Tables& tables, const Head& head);
-  [[nodiscard]] const std::vector<Definition>& all() const noexcept { return all_; }
+  void refresh(Tables& tables, const SharedSubscriptionState& head);
+  [[nodiscard]] const std::vector<Definition>& all() const noexcept { return definitions_; }
   [[nodiscard]] const Definition* find(std::string_view name) const;
   [[nodiscard]] const Definition* find(Id id) const;
   /// Throws StorageError `invalid` for an unknown name.
@@ -31,13 +31,13 @@ class Catalog {
 
  private:
   std::optional<std::int64_t> revision_;
-  std::vector<Definition> all_;  ///< They are sorted by name.
+  std::vector<Definition> definitions_;  ///< They are sorted by name.
   bool needs_payloads_{false};
   bool has_ordered_{false};
-  /// For each subscription's id, its index in all_.
-  std::unordered_map<Id, std::size_t> places_;
-  /// The stored rows from which all_ was parsed, in the same order.
-  std::vector<Tables::Row> rows_;
+  /// For each subscription's id, its index in definitions_.
+  std::unordered_map<Id, std::size_t> index_by_id_;
+  /// The stored rows from which definitions_ was parsed, in the same order.
+  std::vector<Tables::Row> stored_rows_;
   FilterIndex filters_;
 };
 
@@ -46,7 +46,7 @@ class Catalog {
 struct Transaction {
   Tables& tables;
   Catalog& catalog;
-  Head head;
+  SharedSubscriptionState head;
   Timestamp now;
   bool changed{false};   ///< Code that writes must set it, so that the head is saved.
   std::set<Id> given{};  ///< These subscriptions have been given something to deliver.
@@ -60,8 +60,8 @@ struct Transaction {
   }
 
   /// A state is read once, and saved at the end if it has changed. Returns nullptr if the subscription is gone.
-  [[nodiscard]] const Progress* progress(Id subscription);
-  [[nodiscard]] Progress& change_progress(Id subscription);
+  [[nodiscard]] const SubscriptionProgress* progress(Id subscription);
+  [[nodiscard]] SubscriptionProgress& change_progress(Id subscription);
   /// Reads these states in one go, ahead of the calls that ask for each.
   void load_progress(Ids subscriptions);
   void load_all_progress();
@@ -70,7 +70,7 @@ struct Transaction {
   /// Saves a changed definition, so that relays follow it.
   void redefine(const Definition& definition);
 
-  std::map<Id, std::optional<Progress>> progresses{};
+  std::map<Id, std::optional<SubscriptionProgress>> progresses{};
   std::set<Id> changed_progresses{};
   bool emptied{false};  ///< The store has no subscription at the end of this transaction.
 };

@@ -1,3 +1,6 @@
+// Filters the rows that a claim reads from a subscription's queue. It leaves out the deliveries that are already in
+// flight, and their "followers": the later deliveries of the same aggregates, which must wait.
+
 #include "under_way.hpp"
 
 #include <algorithm>
@@ -15,34 +18,39 @@ constexpr std::size_t kMostFollowers = 10 * kFollowersAtOnce;
 }  // namespace
 
 void InFlightDeliveries::add(Id event, std::optional<Id> aggregate) {
-  events_.insert(event);
-  if (aggregate && ordering_ == Ordering::aggregate) aggregates_.insert(*aggregate);
+  in_flight_events_.insert(event);
+  if (aggregate && ordering_ == Ordering::aggregate) in_flight_aggregates_.insert(*aggregate);
 }
 
 std::size_t InFlightDeliveries::followers_to_skip() const {
-  return aggregates_.empty() || known_.empty() ? 0 : std::min(known_.size() + kFollowersAtOnce, kMostFollowers);
+  return in_flight_aggregates_.empty() || known_aggregates_.empty()
+             ? 0
+             : std::min(known_aggregates_.size() + kFollowersAtOnce, kMostFollowers);
 }
 
-std::size_t InFlightDeliveries::rows_for(std::size_t most) const { return most + events_.size() + followers_to_skip(); }
+std::size_t InFlightDeliveries::rows_to_read_for(std::size_t most) const {
+  return most + in_flight_events_.size() + followers_to_skip();
+}
 
 InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::vector<Tables::Queued> rows,
                                                            std::size_t most) {
   const std::size_t followers = followers_to_skip();
-  const std::size_t asked = rows_for(most);
+  const std::size_t asked = rows_to_read_for(most);
   Front front{std::move(rows), false, std::nullopt};
   std::vector<Tables::Queued>& queued = front.queued;
   if (queued.size() == asked) front.last_seen = queued.back().event;
-  std::erase_if(queued, [&](const Tables::Queued& one) { return events_.contains(one.event); });
+  std::erase_if(queued, [&](const Tables::Queued& one) { return in_flight_events_.contains(one.event); });
   if (followers > 0) learn_aggregates(tables, queued);
   const auto is_follower = [&](const Tables::Queued& one) {
-    const auto found = known_.find(one.event);
-    return found != known_.end() && aggregates_.contains(found->second);
+    const auto found = known_aggregates_.find(one.event);
+    return found != known_aggregates_.end() && in_flight_aggregates_.contains(found->second);
   };
   if (followers == kMostFollowers && front.last_seen)
     for (const Tables::Queued& one : queued)
       if (is_follower(one))
-        front.followers_to_hold.push_back({.event = one.event, .aggregate = known_.at(one.event), .queued = one.since});
-  if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_seen) known_ = {};
+        front.followers_to_hold.push_back(
+            {.event = one.event, .aggregate = known_aggregates_.at(one.event), .queued = one.since});
+  if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_seen) known_aggregates_ = {};
   if (queued.size() >= most) front.followers_to_hold.clear();
   front.has_more = queued.size() >= most || front.last_seen;
   queued.resize(std::min(queued.size(), most));
@@ -53,32 +61,32 @@ void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables
   KnownAggregates still_queued;
   Ids unknown;
   for (const Tables::Queued& one : queued)
-    if (auto entry = known_.extract(one.event))
+    if (auto entry = known_aggregates_.extract(one.event))
       still_queued.insert(std::move(entry));
     else
       unknown.push_back(one.event);
-  known_ = std::move(still_queued);
+  known_aggregates_ = std::move(still_queued);
   EventCache without_payloads(tables, EventCache::Reads::events);
   for (const Event* event : without_payloads.read(unknown, 0))
-    if (event != nullptr) known_.emplace(event->id, aggregate_of(*event));
+    if (event != nullptr) known_aggregates_.emplace(event->id, aggregate_of(*event));
 }
 
 std::vector<Held> InFlightDeliveries::first_due(Tables& tables, Id subscription, Timestamp until,
                                                 std::size_t most) const {
   const auto is_busy = [&](const Held& row) {
-    return events_.contains(row.event) || aggregates_.contains(row.aggregate);
+    return in_flight_events_.contains(row.event) || in_flight_aggregates_.contains(row.aggregate);
   };
   std::vector<Held> due = tables.held_by_time(subscription, until, most);
   if (std::none_of(due.begin(), due.end(), is_busy)) return due;
-  if (due.size() == most) due = tables.held_by_time(subscription, until, most + events_.size());
+  if (due.size() == most) due = tables.held_by_time(subscription, until, most + in_flight_events_.size());
   std::erase_if(due, is_busy);
   due.resize(std::min(due.size(), most));
   return due;
 }
 
 bool InFlightDeliveries::holds_back(const Held& row) {
-  if (!aggregates_.contains(row.aggregate)) return false;
-  known_[row.event] = row.aggregate;
+  if (!in_flight_aggregates_.contains(row.aggregate)) return false;
+  known_aggregates_[row.event] = row.aggregate;
   return true;
 }
 

@@ -29,12 +29,12 @@ class InFlightDeliveries {
     std::vector<Held> followers_to_hold{};
   };
 
-  InFlightDeliveries(Ordering ordering, KnownAggregates& known) : ordering_(ordering), known_(known) {}
+  InFlightDeliveries(Ordering ordering, KnownAggregates& known) : ordering_(ordering), known_aggregates_(known) {}
   /// Adds a delivery that is in flight. Pass no aggregate if its event is gone.
   void add(Id event, std::optional<Id> aggregate);
 
   /// Returns how many rows of the queue must be read to find `most` deliveries that can go.
-  [[nodiscard]] std::size_t rows_for(std::size_t most) const;
+  [[nodiscard]] std::size_t rows_to_read_for(std::size_t most) const;
   /// Returns the first `most` of those rows that are not known to be under way, or to follow a delivery that is.
   [[nodiscard]] Front first_queued(Tables& tables, std::vector<Tables::Queued> rows, std::size_t most);
   /// Like ISubscriptionTables::held_by_time(), but leaves out deliveries that are in flight or follow one that is.
@@ -47,9 +47,9 @@ class InFlightDeliveries {
   void learn_aggregates(Tables& tables, std::span<const Tables::Queued> queued);
 
   Ordering ordering_;
-  std::unordered_set<Id> events_;
-  std::unordered_set<Id> aggregates_;  ///< It is empty without ordering.
-  KnownAggregates& known_;
+  std::unordered_set<Id> in_flight_events_;
+  std::unordered_set<Id> in_flight_aggregates_;  ///< It is empty without ordering.
+  KnownAggregates& known_aggregates_;
 };
 
 }  // namespace waybill::subscribed

@@ -1,3 +1,6 @@
+// A relay's state for one subscription. It follows changes of the stored definition, and builds the gate (flow control
+// and rate limit) and the dispatcher through which the subscription's events are delivered.
+
 #include "worker.hpp"
 
 #include <algorithm>
@@ -41,8 +44,8 @@ Subscription without_secrets(Subscription subscription) {
 
 }  // namespace
 
-void store_configured(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
-                      const LogSink& log) {
+void store_configured_subscription(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
+                                   const LogSink& log) {
   const Subscription listed = without_secrets(subscription);
   bool was_stored = false;
   const auto restate = [&](Subscription& stored) {
@@ -68,8 +71,8 @@ Worker::~Worker() {
 
 bool Worker::follow(const Definition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
-  id_ = definition.id;
-  const bool is_tried = std::exchange(tries_, definition.tries) != definition.tries;
+  subscription_id_ = definition.id;
+  const bool is_tried = std::exchange(seen_try_count_, definition.tries) != definition.tries;
   const auto& configured = context_.options.configured;
   const auto own = std::find_if(configured.begin(), configured.end(),
                                 [&](const auto& one) { return one.first.name == stored.name; });
@@ -77,9 +80,9 @@ bool Worker::follow(const Definition& definition, Timestamp now) {
   Subscription next = is_own ? own->first : stored;
   next.configured = is_own;
   next.paused.reset();
-  const bool was_served = std::exchange(served_, !stored.paused && (next.configured || !stored.configured));
+  const bool was_served = std::exchange(is_served_, !stored.paused && (next.configured || !stored.configured));
   const bool is_changed = gate_ == nullptr || next != subscription_;
-  const bool is_reopened = served_ && (is_tried || !was_served);
+  const bool is_reopened = is_served_ && (is_tried || !was_served);
   if (is_changed) {
     if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
     gate_ = policy_of(next).make_gate();
@@ -89,7 +92,7 @@ bool Worker::follow(const Definition& definition, Timestamp now) {
   } else if (is_reopened) {
     gate_->try_now(now);
   }
-  gate_->set_paused(!served_);
+  gate_->set_paused(!is_served_);
   return is_changed || is_reopened;
 }
 
@@ -97,7 +100,8 @@ OutageWatch::Destination Worker::destination() const {
   const std::string key = Outage::key_of_subscription(subscription_.name);
   OutageWatch::Destination destination{key, key, gate_, subscription_.pause_after};
   if (!subscription_.cancel_dead && context_.options.relay.cancel_dead.empty())
-    destination.has_failed_events = [id = id_](IEventRepository& store, const FailureUnit& unit, bool counts_dead) {
+    destination.has_failed_events = [id = subscription_id_](IEventRepository& store, const FailureUnit& unit,
+                                                            bool counts_dead) {
       return has_failed_deliveries(store, id, unit, counts_dead);
     };
   return destination;
@@ -113,12 +117,13 @@ bool Worker::shares_thread() const {
 }
 
 void Worker::close_if_unused() {
-  if (!std::exchange(used_, false) && !subscription_.configured && dispatcher_.use_count() == 1) dispatcher_.reset();
+  if (!std::exchange(was_used_since_check_, false) && !subscription_.configured && dispatcher_.use_count() == 1)
+    dispatcher_.reset();
 }
 
 const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
-  used_ = true;
-  const bool has_lost_secret = secrets_ > 1 && now >= subscription_.old_secret_until;
+  was_used_since_check_ = true;
+  const bool has_lost_secret = signing_secret_count_ > 1 && now >= subscription_.old_secret_until;
   if (dispatcher_ == nullptr || has_lost_secret) make_dispatcher(now);
   return dispatcher_;
 }
@@ -149,7 +154,7 @@ void Worker::make_dispatcher(Timestamp now) {
   if (context_.options.timeout_of) route.timeout = context_.options.timeout_of(one.to);
   route.cancel_dead = one.cancel_dead;
   route.advice = "`waybill retry --subscription " + one.name + " --status dead` gives dead deliveries a fresh start";
-  secrets_ = one.secrets(now).size();
+  signing_secret_count_ = one.secrets(now).size();
   dispatcher_ = std::make_shared<Dispatcher>(std::move(routes), std::move(options), context_.random, context_.telemetry,
                                              context_.log);
 }

@@ -35,9 +35,9 @@ class Worker {
   void close_if_unused();
 
   /// Returns false if the subscription is paused, or belongs to the configuration of other relays.
-  [[nodiscard]] bool is_served() const noexcept { return served_; }
+  [[nodiscard]] bool is_served() const noexcept { return is_served_; }
   /// Returns whether it is served and may have something to deliver, now or later.
-  [[nodiscard]] bool has_work() const noexcept { return served_ && work_at != kNoWork; }
+  [[nodiscard]] bool has_work() const noexcept { return is_served_ && work_at != kNoWork; }
   [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
   [[nodiscard]] OutageWatch::Destination destination() const;
@@ -50,7 +50,8 @@ class Worker {
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp work_at{kNoWork};  ///< A claim before this time would find nothing.
   std::uint64_t turn{0};
-  std::int64_t last_served{0};  ///< Head::turn at its last claim. The worker that has waited longest goes first.
+  std::int64_t last_served{
+      0};  ///< SharedSubscriptionState::turn at its last claim. The worker that has waited longest goes first.
   /// Its last claim met held deliveries or an expired lease, which need SQL statements for this subscription alone.
   bool needs_separate_statements{false};
   KnownAggregates aggregates{};
@@ -65,19 +66,19 @@ class Worker {
 
   const WorkerContext& context_;
   Subscription subscription_;  ///< Its `paused` is always empty.
-  Id id_{0};
-  bool served_{false};
-  bool used_{false};
-  std::uint64_t tries_{0};  ///< Definition::tries had this value when last seen.
+  Id subscription_id_{0};
+  bool is_served_{false};
+  bool was_used_since_check_{false};
+  std::uint64_t seen_try_count_{0};  ///< Definition::tries had this value when last seen.
   /// The number of secrets with which the dispatcher signs.
-  std::size_t secrets_{0};
+  std::size_t signing_secret_count_{0};
   std::shared_ptr<Gate> gate_;
   std::shared_ptr<Dispatcher> dispatcher_;
 };
 
 /// Puts a subscription of the relay's configuration into the store, without its secrets. Throws ConfigError when the
 /// store has one of that name which was added by hand and goes elsewhere: its events are not this destination's.
-void store_configured(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
-                      const LogSink& log);
+void store_configured_subscription(IEventRepository& store, const Subscription& subscription, SubscriptionStart start,
+                                   const LogSink& log);
 
 }  // namespace waybill::subscribed

@@ -1,3 +1,6 @@
+// Keeps one Worker for each stored subscription, tracks which of them have work, and picks those for which the next
+// transaction claims deliveries.
+
 #include "workers.hpp"
 
 #include <algorithm>
@@ -9,23 +12,23 @@ void Workers::follow(Transaction& txn) {
   if (std::exchange(revision_, txn.head.revision) != txn.head.revision) {
     std::vector<OutageWatch::Destination> destinations;
     for (const Definition& one : txn.catalog.all()) {
-      Worker& worker = all_.try_emplace(one.id, context_).first->second;
-      if (worker.follow(one, txn.now)) reopened_.push_back(one.id);
+      Worker& worker = workers_by_id_.try_emplace(one.id, context_).first->second;
+      if (worker.follow(one, txn.now)) ids_to_check_for_work_.push_back(one.id);
       destinations.push_back(worker.destination());
     }
     const auto is_removed = [&](const auto& one) { return txn.catalog.find(one.first) == nullptr; };
-    std::erase_if(busy_, is_removed);
-    std::erase_if(all_, is_removed);
+    std::erase_if(workers_with_work_, is_removed);
+    std::erase_if(workers_by_id_, is_removed);
     destinations_ = std::move(destinations);
   }
-  if (reopened_.empty()) return;
+  if (ids_to_check_for_work_.empty()) return;
   const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
-  txn.load_progress(reopened_);
-  for (const Id id : reopened_)
-    if (const Progress* progress = txn.progress(id);
+  txn.load_progress(ids_to_check_for_work_);
+  for (const Id id : ids_to_check_for_work_)
+    if (const SubscriptionProgress* progress = txn.progress(id);
         with_deliveries.contains(id) || (progress != nullptr && progress->catch_up_to))
       set_work_at(id, Timestamp{});
-  reopened_.clear();
+  ids_to_check_for_work_.clear();
 }
 
 std::optional<std::vector<OutageWatch::Destination>> Workers::take_destinations() {
@@ -33,40 +36,40 @@ std::optional<std::vector<OutageWatch::Destination>> Workers::take_destinations(
 }
 
 void Workers::clear() {
-  busy_.clear();
-  all_.clear();
+  workers_with_work_.clear();
+  workers_by_id_.clear();
   revision_.reset();
 }
 
 Timestamp Workers::work_at(Id id) const {
-  const auto worker = busy_.find(id);
-  return worker != busy_.end() ? worker->second->work_at : Worker::kNoWork;
+  const auto worker = workers_with_work_.find(id);
+  return worker != workers_with_work_.end() ? worker->second->work_at : Worker::kNoWork;
 }
 
 void Workers::set_work_at(Id id, Timestamp when) {
-  const auto worker = all_.find(id);
-  if (worker == all_.end()) return;
+  const auto worker = workers_by_id_.find(id);
+  if (worker == workers_by_id_.end()) return;
   worker->second.work_at = when;
   if (when == Worker::kNoWork)
-    busy_.erase(id);
+    workers_with_work_.erase(id);
   else
-    busy_.try_emplace(id, &worker->second);
+    workers_with_work_.try_emplace(id, &worker->second);
 }
 
 void Workers::make_busy_workers_due() {
-  for (auto& [id, worker] : busy_) worker->work_at = Timestamp{};
+  for (auto& [id, worker] : workers_with_work_) worker->work_at = Timestamp{};
 }
 
 void Workers::count_slots() {
   slots_ = SharedSlots(most_slots_);
-  for (const auto& [id, lease] : open_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
+  for (const auto& [id, lease] : open_leases_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
 }
 
 // The deliveries under a lost lease, or under an earlier definition, must end before new ones begin.
 bool Workers::has_room(Id id, const Worker& worker) const {
   const auto has_slots = [&](std::size_t own) { return !worker.shares_thread() || slots_.room(own) > 0; };
-  const auto open = open_.find(id);
-  if (open == open_.end()) return has_slots(0);
+  const auto open = open_leases_.find(id);
+  if (open == open_leases_.end()) return has_slots(0);
   Dispatcher& dispatcher = *open->second->dispatcher;
   if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
   return dispatcher.beside()->room().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
@@ -78,7 +81,7 @@ bool Workers::can_claim(Id id, const Worker& worker, Timestamp now) const {
 }
 
 bool Workers::can_claim_any(Timestamp now) const {
-  return std::any_of(busy_.begin(), busy_.end(),
+  return std::any_of(workers_with_work_.begin(), workers_with_work_.end(),
                      [&](const auto& one) { return can_claim(one.first, *one.second, now); });
 }
 
@@ -86,7 +89,7 @@ bool Workers::can_claim_any(Timestamp now) const {
 std::vector<Leases::Ready> Workers::next_to_claim(const ExchangeOutcome& done, Timestamp now) const {
   using Ready = Leases::Ready;
   std::vector<Ready> due;
-  for (const auto& [id, worker] : busy_)
+  for (const auto& [id, worker] : workers_with_work_)
     if (worker->work_at <= now) due.push_back({id, worker});
   std::stable_sort(due.begin(), due.end(),
                    [](const Ready& a, const Ready& b) { return a.worker->last_served < b.worker->last_served; });
@@ -94,9 +97,9 @@ std::vector<Leases::Ready> Workers::next_to_claim(const ExchangeOutcome& done, T
   std::size_t separate_count = 0;
   for (auto one = due.begin(); one != due.end() && chosen.size() < kMostClaims; ++one) {
     if (one->worker->needs_separate_statements && separate_count == kMaxSeparateClaims) continue;
-    const auto open = open_.find(one->id);
+    const auto open = open_leases_.find(one->id);
     const bool is_unsettled =
-        open != open_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
+        open != open_leases_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
     if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
     separate_count += one->worker->needs_separate_statements ? 1 : 0;
     chosen.push_back(*one);

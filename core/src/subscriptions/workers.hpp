@@ -15,7 +15,7 @@ class Workers {
  public:
   /// The arguments must outlive it.
   Workers(const WorkerContext& context, const OpenLeases& open, const Expiry& expiry)
-      : context_(context), open_(open), expiry_(expiry) {}
+      : context_(context), open_leases_(open), expiry_(expiry) {}
 
   /// Adopts the transaction's definitions, and finds out which of the changed subscriptions have work.
   void follow(Transaction& txn);
@@ -24,9 +24,9 @@ class Workers {
   /// Call it when the store has no subscription any more.
   void clear();
 
-  [[nodiscard]] std::map<Id, Worker>& all() noexcept { return all_; }
+  [[nodiscard]] std::map<Id, Worker>& all() noexcept { return workers_by_id_; }
   /// Returns the workers that may have work, now or later.
-  [[nodiscard]] const std::map<Id, Worker*>& busy() const noexcept { return busy_; }
+  [[nodiscard]] const std::map<Id, Worker*>& busy() const noexcept { return workers_with_work_; }
   /// These three read or set Worker::work_at, and keep busy() in step with it. An unknown id has no work.
   [[nodiscard]] Timestamp work_at(Id id) const;
   void set_work_at(Id id, Timestamp when);
@@ -46,13 +46,13 @@ class Workers {
   [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
 
   const WorkerContext& context_;
-  const OpenLeases& open_;
+  const OpenLeases& open_leases_;
   const Expiry& expiry_;
-  /// The Head::revision from whose definitions the workers were made.
+  /// The SharedSubscriptionState::revision from whose definitions the workers were made.
   std::optional<std::int64_t> revision_;
-  std::map<Id, Worker> all_;
-  std::map<Id, Worker*> busy_;
-  Ids reopened_;  ///< These are new, changed or resumed, and the store has yet to say if they have work.
+  std::map<Id, Worker> workers_by_id_;
+  std::map<Id, Worker*> workers_with_work_;
+  Ids ids_to_check_for_work_;  ///< These are new, changed or resumed, and the store has yet to say if they have work.
   std::optional<std::vector<OutageWatch::Destination>> destinations_;
   const std::size_t most_slots_{detail::most_shared_connections()};
   SharedSlots slots_{most_slots_};

@@ -14,7 +14,7 @@ namespace {
 using Scope = ClaimRestriction::Scope;
 
 constexpr Duration kShortWait = std::chrono::milliseconds{50};
-constexpr std::size_t kMostRemembered = 2000;
+constexpr std::size_t kMaxRememberedAggregates = 2000;
 
 void rescan_within(ClaimResult& result, Duration wait) {
   result.rescan_in = std::min(result.rescan_in.value_or(wait), wait);
@@ -54,7 +54,7 @@ void Connection::leave_routes_that_are_down() {
   shared_->leave_routes_that_are_down(*inner_);
 }
 
-InFlightEvent* Connection::flight_of(const Token& token) const {
+InFlightEvent* Connection::find_in_flight(const Token& token) const {
   const auto found = active_work_.flights.find(token.id);
   return found != active_work_.flights.end() && found->second.token == token ? &found->second : nullptr;
 }
@@ -62,7 +62,7 @@ InFlightEvent* Connection::flight_of(const Token& token) const {
 bool Connection::has_write_once_event(std::span<const Settlement> settlements) const {
   const auto locked = lock();
   return std::any_of(settlements.begin(), settlements.end(), [&](const Settlement& one) {
-    return flight_of(one.token) != nullptr || answers_.contains(one.token.id);
+    return find_in_flight(one.token) != nullptr || unreturned_settle_results_.contains(one.token.id);
   });
 }
 
@@ -135,7 +135,7 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
 // next choice, which would report head-of-line blocking and cause one usual claim after another.
 void Connection::remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time) {
   if (request.ordering != Ordering::aggregate || shared_->must_claim()) return;
-  if (active_work_.claimed_at.size() > kMostRemembered) active_work_.claimed_at.clear();
+  if (active_work_.claimed_at.size() > kMaxRememberedAggregates) active_work_.claimed_at.clear();
   for (const Event& event : result.events)
     active_work_.claimed_at[aggregate_hash(event.aggregate_type, event.aggregate_id)] = time;
 }
@@ -150,11 +150,11 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   request.partitions.bits &= shared_->lease.held(route).bits;
   const Timestamp time = now();
   const std::optional<Timestamp> due = shared_->queue.first_due();
-  const bool is_timed_turn = !std::exchange(took_timed_, false) && due &&
-                             (*due <= time || !is_recent(timed_at_, time, std::chrono::seconds{1}));
+  const bool is_timed_turn = !std::exchange(last_claim_took_timed_, false) && due &&
+                             (*due <= time || !is_recent(last_timed_claim_at_, time, std::chrono::seconds{1}));
   locked.unlock();
-  ClaimResult timed = is_timed_turn ? claim_timed(request) : ClaimResult{};
-  if (took_timed_) return timed;
+  ClaimResult timed = is_timed_turn ? claim_retries_and_delayed(request) : ClaimResult{};
+  if (last_claim_took_timed_) return timed;
 
   bool has_read_store = is_timed_turn && request.partitions.bits != 0;
   ClaimResult result = choose(request, listed, has_read_store);
@@ -168,8 +168,8 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
     result.more = result.more || has_timed;  // Only a claim of timed events tells when the next of them is due.
     return result;
   }
-  if (has_timed && !is_timed_turn) timed = claim_timed(request);
-  if (took_timed_) return timed;
+  if (has_timed && !is_timed_turn) timed = claim_retries_and_delayed(request);
+  if (last_claim_took_timed_) return timed;
   // wait_for_work() reports commits since the last claim or list. Without a list here, it would report the same commits
   // again and again.
   if (!has_read_store) (void)table_.list_new({.limit = 1});
@@ -179,7 +179,7 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   return result;
 }
 
-ClaimResult Connection::claim_timed(ClaimRequest request) {
+ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   if (request.partitions.bits == 0) return {};
   const ClaimRestriction restriction{.scope = Scope::timed};
   request.restriction = &restriction;
@@ -189,12 +189,12 @@ ClaimResult Connection::claim_timed(ClaimRequest request) {
     request.limit = std::clamp<std::size_t>(request.limit * request.retry_percent / 50, 1, request.limit);
   locked.unlock();
   ClaimResult result = inner_->claim(request);
-  timed_at_ = now();
-  took_timed_ = !result.events.empty() || !result.dead.empty();
-  result.more = result.more || took_timed_;
+  last_timed_claim_at_ = now();
+  last_claim_took_timed_ = !result.events.empty() || !result.dead.empty();
+  result.more = result.more || last_claim_took_timed_;
   result.at_rest = false;
   locked.lock();
-  shared_->record_claim(request, result, *timed_at_);
+  shared_->record_claim(request, result, *last_timed_claim_at_);
   return result;
 }
 
@@ -263,7 +263,7 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
   };
   ClaimResult claimed;
   try {
-    claimed = claim_listed(ids, request.owner);
+    claimed = claim_rows_by_id(ids, request.owner);
   } catch (...) {
     drop_unclaimed();
     throw;
@@ -279,13 +279,13 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
   } catch (const StorageError&) {
     // Their leases will run out, and the caller must learn of the other events.
     const auto locked = lock();
-    for (const Settlement& release : releases) answer(release, SettleStatus::fenced);
+    for (const Settlement& release : releases) record_settle_result(release, SettleStatus::fenced);
   }
-  for (const Settlement& release : releases) answers_.erase(release.token.id);
+  for (const Settlement& release : releases) unreturned_settle_results_.erase(release.token.id);
 }
 
 /// Claims the rows of events in flight, and marks the flights of those that it gets.
-ClaimResult Connection::claim_listed(std::vector<std::int64_t> ids, const std::string& owner) {
+ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner) {
   auto locked = lock();
   std::vector needed(shared_->lease.routes(), Partitions{0});
   std::map<std::int64_t, EventKeys> chosen;

@@ -1,4 +1,5 @@
 #pragma once
+// The store connection of a write-once relay, which updates each event's row only once, after the delivery.
 
 #include "relay/running.hpp"
 #include "waybill/forwarding_repository.hpp"
@@ -22,7 +23,7 @@ namespace waybill::write_once {
 class Connection final : public ForwardingRepository {
  public:
   Connection(std::unique_ptr<IEventRepository> store, WriteOnce mode)
-      : ForwardingRepository(std::move(store)), mode_(std::move(mode)) {}
+      : ForwardingRepository(std::move(store)), write_once_(std::move(mode)) {}
 
   ClaimResult claim(const ClaimRequest& request) override;
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override;
@@ -30,7 +31,7 @@ class Connection final : public ForwardingRepository {
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override;
   bool write_deferred() override;
   PublishedPage published(const PublishedRequest& request) override;
-  [[nodiscard]] const WriteOnce* write_once() const override { return &mode_; }
+  [[nodiscard]] const WriteOnce* write_once() const override { return &write_once_; }
 
  private:
   /// The settlements of one call, grouped by what has to be done for them. The numbers are their indexes in the call.
@@ -47,16 +48,16 @@ class Connection final : public ForwardingRepository {
 
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(shared_->mutex); }
   void leave_routes_that_are_down();
-  [[nodiscard]] InFlightEvent* flight_of(const Token& token) const;
+  [[nodiscard]] InFlightEvent* find_in_flight(const Token& token) const;
   [[nodiscard]] bool has_write_once_event(std::span<const Settlement> settlements) const;
   [[nodiscard]] bool may_claim_as_usual(const ClaimRequest& request) const;
   [[nodiscard]] bool must_claim(Timestamp time) const;
   std::optional<ExchangeResult> exchange_as_usual(std::span<const Settlement> settlements, ClaimRequest request);
   ClaimResult claim_in_held_partitions(ClaimRequest request);
-  ClaimResult claim_timed(ClaimRequest request);
+  ClaimResult claim_retries_and_delayed(ClaimRequest request);
   ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_read_store);
   void claim_chosen(const ClaimRequest& request, ClaimResult& result);
-  ClaimResult claim_listed(std::vector<std::int64_t> ids, const std::string& owner);
+  ClaimResult claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner);
   void remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time);
 
   void claim_in_flight_rows(Duration least_age);
@@ -69,11 +70,11 @@ class Connection final : public ForwardingRepository {
   bool write_some_records();
   [[nodiscard]] bool may_defer_row_writes(std::size_t events, Timestamp time) const;
   std::vector<SettleStatus> settle_as_usual(std::span<const Settlement> settlements, const SettlementGroups& groups);
-  void claim_failed(std::span<const Settlement> settlements, SettlementGroups& groups);
-  void log_changed(std::size_t events) const;
+  void claim_rows_of_failed_events(std::span<const Settlement> settlements, SettlementGroups& groups);
+  void log_rows_changed_by_others(std::size_t events) const;
   /// Remembers the result for settle() to return, and ends the event's flight unless its row is locked. The caller must
   /// hold the mutex.
-  void answer(const Settlement& settlement, SettleStatus status);
+  void record_settle_result(const Settlement& settlement, SettleStatus status);
 
   /// An event that is in flight for this long gets its row claimed. The value is a little below kLongestWait, because
   /// the relay measures that with its stopwatch, and the store's clock may be slightly behind.
@@ -81,18 +82,18 @@ class Connection final : public ForwardingRepository {
   /// The default limit of unwritten events. At 32 bytes each, they keep a relay's memory within tens of megabytes.
   static constexpr std::size_t kMostUnwritten = 500'000;
 
-  const WriteOnce mode_;
-  WriteOnce::Shared* const shared_{&mode_.shared()};
+  const WriteOnce write_once_;
+  WriteOnce::Shared* const shared_{&write_once_.shared()};
   IWriteOnceTable& table_{*inner_->write_once_table()};
   ActiveWork& active_work_{shared_->active_work};
   const std::size_t most_unwritten_{
       shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kMostUnwritten : 0)};
   /// The results of settlements that settle() has not returned yet, by event id. If settle() throws halfway, the caller
   /// repeats the call, and the settlements that are listed here must not be applied a second time.
-  std::unordered_map<std::int64_t, SettleStatus> answers_;
+  std::unordered_map<std::int64_t, SettleStatus> unreturned_settle_results_;
   std::optional<Timestamp> head_of_line_blocked_at_;
-  std::optional<Timestamp> timed_at_;
-  bool took_timed_{false};  ///< The last claim took timed events, so new ones have the next turn.
+  std::optional<Timestamp> last_timed_claim_at_;
+  bool last_claim_took_timed_{false};  ///< The last claim took timed events, so new ones have the next turn.
   std::uint64_t takeovers_{0};
   std::uint64_t full_scan_{0};
 };

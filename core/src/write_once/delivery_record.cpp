@@ -1,3 +1,6 @@
+// Saves, reads and applies delivery records. A delivery record is a metadata entry that lists events which a write-once
+// relay has delivered, but whose rows still say pending. delivery_record.hpp describes the format.
+
 #include "write_once/delivery_record.hpp"
 
 #include <algorithm>

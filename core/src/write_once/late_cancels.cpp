@@ -1,3 +1,6 @@
+// Keeps the stored list of "late cancels": events that were cancelled while a write-once relay was already delivering
+// them, and so may have arrived anyway. Commands read the list to warn the user.
+
 #include "write_once/late_cancels.hpp"
 
 #include <algorithm>
@@ -85,16 +88,16 @@ void forget_late_cancels(IEventQueries& store, std::span<const std::int64_t> ids
 
 LateCancels::LateCancels(IEventQueries& store) {
   const std::vector<LateCancel> events = parse_late_cancels(store.note(notes::kLateCancels).value_or(""));
-  events_.insert(events.begin(), events.end());
+  ids_and_fingerprints_.insert(events.begin(), events.end());
 }
 
 bool LateCancels::has(const Event& event) const {
-  return events_.contains({event.id, fingerprint_of_number(event.event_no)});
+  return ids_and_fingerprints_.contains({event.id, fingerprint_of_number(event.event_no)});
 }
 
 bool LateCancels::has_id(std::int64_t id) const {
-  const auto found = events_.lower_bound({id, 0});
-  return found != events_.end() && found->first == id;
+  const auto found = ids_and_fingerprints_.lower_bound({id, 0});
+  return found != ids_and_fingerprints_.end() && found->first == id;
 }
 
 }  // namespace waybill::write_once

@@ -33,7 +33,7 @@ class LateCancels {
   [[nodiscard]] bool has_id(std::int64_t id) const;
 
  private:
-  std::set<std::pair<std::int64_t, std::uint32_t>> events_;
+  std::set<std::pair<std::int64_t, std::uint32_t>> ids_and_fingerprints_;
 };
 
 }  // namespace waybill::write_once

@@ -20,7 +20,7 @@ void Connection::claim_in_flight_rows(Duration least_age) {
       by_owner[flight.token.owner].push_back(id);
   locked.unlock();
   for (const auto& [owner, ids] : by_owner)
-    if (claim_listed(ids, owner).events.size() < ids.size()) inspect_unclaimed_rows(ids);
+    if (claim_rows_by_id(ids, owner).events.size() < ids.size()) inspect_unclaimed_rows(ids);
 }
 
 /// Reads the rows that a claim has not returned, and records why: the row is claimed already, is gone, or was merely

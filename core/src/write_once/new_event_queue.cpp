@@ -1,3 +1,7 @@
+// Chooses the new events that a write-once relay delivers without claiming their rows. It reads a "list" of new event
+// ids from the store, together with the "blockers": unfinished events that later ones of their aggregates must wait
+// for. Each "choice" then takes the next batch from that list.
+
 #include "write_once/new_event_queue.hpp"
 
 #include <algorithm>
@@ -40,7 +44,7 @@ constexpr std::size_t kReadsPerSearch = 20;
 
 /// Returns whether a delivery is young enough to be expected to end soon. An older one counts as stuck, and other
 /// events should get past the events that wait for it.
-bool is_brief(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kLongestWait; }
+bool is_expected_to_end_soon(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kLongestWait; }
 
 bool waits_for_nobody_else(const ClaimRequest& request, const ActiveWork& active_work) {
   return active_work.usual_claims.empty() &&
@@ -87,7 +91,7 @@ class NewEventQueue::QueuePass {
         budget_(request.max_bytes) {
     if (request.ordering == Ordering::aggregate)
       for (const auto& [id, flight] : active_work.flights)
-        barriers_.try_emplace(flight.keys.aggregate, id, is_brief(flight.completion.sent, now));
+        barriers_.try_emplace(flight.keys.aggregate, id, is_expected_to_end_soon(flight.completion.sent, now));
   }
 
   void run(IWriteOnceTable& table, Choice& choice) {
@@ -96,7 +100,7 @@ class NewEventQueue::QueuePass {
     while (next < entries.size() && !is_full(choice) && !is_exhausted()) {
       const std::size_t room =
           std::min(std::max(request_.limit - choice.events.size(), std::min(skipped_weight_, kSkippedEventsPerRead)),
-                   budget_.room_for(queue_.event_bytes_));
+                   budget_.room_for(queue_.average_event_bytes_));
       std::vector<std::size_t> places;
       std::vector<std::int64_t> ids;
       for (; next < entries.size() && ids.size() < room && !is_exhausted(); ++next)
@@ -137,7 +141,7 @@ class NewEventQueue::QueuePass {
  private:
   // The event that the later events of an aggregate wait for, and whether that wait should end soon.
   struct AggregateBarrier {
-    AggregateBarrier(std::int64_t first, bool is_brief) : id(first), brief(is_brief) {}
+    AggregateBarrier(std::int64_t first, bool is_expected_to_end_soon) : id(first), brief(is_expected_to_end_soon) {}
     std::int64_t id;
     bool brief;
   };
@@ -152,7 +156,7 @@ class NewEventQueue::QueuePass {
   void decide(std::span<const std::size_t> places, std::vector<Event>& events, std::size_t most) {
     std::size_t bytes = 0;
     for (const Event& event : events) bytes += content_bytes(event);
-    if (!events.empty()) queue_.event_bytes_ = bytes / events.size();
+    if (!events.empty()) queue_.average_event_bytes_ = bytes / events.size();
     auto event = events.begin();
     std::size_t taken = 0;
     for (const std::size_t place : places) {
@@ -193,13 +197,14 @@ class NewEventQueue::QueuePass {
     bool can_take = is_ours && !brief;
     if (request_.ordering == Ordering::aggregate && !event.deleted) {
       const auto barrier = barriers_.find(keys.aggregate);
-      const auto blocker = queue_.blockers_.find(keys.aggregate);
+      const auto blocker = queue_.blocker_id_by_aggregate_.find(keys.aggregate);
       if (barrier != barriers_.end() && barrier->second.id < id) {
         brief = is_ours && barrier->second.brief;
         can_take = false;
-      } else if (!can_take || (blocker != queue_.blockers_.end() && blocker->second < id)) {
+      } else if (!can_take || (blocker != queue_.blocker_id_by_aggregate_.end() && blocker->second < id)) {
         const auto claim = active_work_.claimed_at.find(keys.aggregate);
-        brief = brief || (is_ours && claim != active_work_.claimed_at.end() && is_brief(claim->second, now_));
+        brief = brief ||
+                (is_ours && claim != active_work_.claimed_at.end() && is_expected_to_end_soon(claim->second, now_));
         barriers_.insert_or_assign(keys.aggregate, AggregateBarrier(id, brief));
         can_take = false;
       }
@@ -234,12 +239,12 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
   const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
   const bool wants_list = is_list_unamortized() ? age >= kMaxListLifetime
                                                 : is_stale_ || entries_.size() < request.limit || age >= kListLifetime;
-  choice.listed = !listed_at_ || (wants_list && may_list(active_work, now));
+  choice.listed = !listed_at_ || (wants_list && may_refresh_list(active_work, now));
   try {
     if (choice.listed) list(table, request, active_work, now);
     QueuePass queue_pass(*this, request, active_work, now);
     if (!incomplete_) queue_pass.run(table, choice);
-    chosen_ += choice.events.size();
+    chosen_event_count_ += choice.events.size();
     if (queue_pass.is_full(choice)) {
       choice.more = choice.events.size() < request.limit;
     } else if (queue_pass.is_exhausted() && queue_pass.has_mostly_skipped_brief_waits()) {
@@ -253,8 +258,8 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
           is_list_unamortized() ||
           (choice.listed && (incomplete_ || queue_pass.is_exhausted() || queue_pass.has_skipped_many_stuck_events()));
       if (choice.head_of_line_blocked) skipped_keys_read_at_ = now + kClaimFallbackPeriod;
-      if (!choice.listed || truncated_ || choice.head_of_line_blocked)
-        (may_list(active_work, now) ? choice.more : choice.waits) = true;
+      if (!choice.listed || is_list_truncated_ || choice.head_of_line_blocked)
+        (may_refresh_list(active_work, now) ? choice.more : choice.waits) = true;
     }
   } catch (...) {
     forget();  // Events may have left the queue.
@@ -269,15 +274,15 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
 bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now) {
   if (std::chrono::abs(now - searched_at_) < kSearchInterval) return false;
   searched_at_ = now;
-  searched_to_ = std::max(searched_to_, queue_pass.last_skipped_id());
+  searched_up_to_id_ = std::max(searched_up_to_id_, queue_pass.last_skipped_id());
   EventFilter filter;
   filter.statuses = {Status::pending};
   for (std::size_t read = 0; read < kReadsPerSearch; ++read) {
     const std::vector<Event> rows =
-        store.query(filter, {.limit = kSkippedEventsPerRead, .after_id = searched_to_, .payloads = false});
+        store.query(filter, {.limit = kSkippedEventsPerRead, .after_id = searched_up_to_id_, .payloads = false});
     for (const Event& row : rows) {
       if (queue_pass.could_take(row)) return true;
-      searched_to_ = row.id;
+      searched_up_to_id_ = row.id;
     }
     if (rows.size() < kSkippedEventsPerRead) break;
   }
@@ -285,17 +290,18 @@ bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& 
 }
 
 // Returns whether enough progress was made since the last list to pay for another (see kRelistedPerEvent).
-bool NewEventQueue::may_list(const ActiveWork& active_work, Timestamp now) const {
-  const std::uint64_t progress = chosen_ + active_work.unwritten.written() - progress_at_list_;
-  return std::min(relisted_, active_work.unwritten.size()) <= kMaxSkipped + progress * kRelistedPerEvent ||
+bool NewEventQueue::may_refresh_list(const ActiveWork& active_work, Timestamp now) const {
+  const std::uint64_t progress = chosen_event_count_ + active_work.unwritten.written() - progress_at_list_;
+  return std::min(relisted_id_count_, active_work.unwritten.size()) <= kMaxSkipped + progress * kRelistedPerEvent ||
          std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kMaxListLifetime;
 }
 
 // The list grows with the number of blockers, so that the cost of reading them stays the same for each event.
 NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now) {
-  const bool may_grow = chosen_ >= amortized_at_ || std::chrono::abs(now - costly_at_) >= kPauseAfterCostlyList;
+  const bool may_grow = chosen_event_count_ >= amortized_at_chosen_count_ ||
+                        std::chrono::abs(now - last_costly_list_at_) >= kPauseAfterCostlyList;
   NewEvents found = table.list_new(asked);
-  is_costly_ = false;
+  is_list_costly_ = false;
   while (may_grow && found.blockers.size() > asked.most_blockers) {
     const std::size_t ids = found.ids.size() - std::min(known, found.ids.size());
     const std::size_t worth = std::min(ids * kBlockersPerListedId, kMostBlockers);
@@ -304,11 +310,12 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
     asked.limit = std::max(asked.limit, known + worth);
     found = {};
     found = table.list_new(asked);
-    is_costly_ = true;
-    costly_at_ = now;
+    is_list_costly_ = true;
+    last_costly_list_at_ = now;
     // Half of the list must be used, but no more events than there are blockers.
-    amortized_at_ =
-        chosen_ + std::min((found.ids.size() - std::min(known, found.ids.size())) / 2, found.blockers.size());
+    amortized_at_chosen_count_ =
+        chosen_event_count_ +
+        std::min((found.ids.size() - std::min(known, found.ids.size())) / 2, found.blockers.size());
   }
   return found;
 }
@@ -324,12 +331,12 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   for (const auto& [id, flight] : active_work.flights) in_flight.push_back(id);
   // A relay that keeps up with its writer makes a list for each batch, and most pending rows are then its own flights.
   skip_longest_run(unwritten.empty() ? in_flight : unwritten, asked);
-  relisted_ = unwritten.size();
-  // Lists of an eighth of the unwritten rows are long enough for may_list(), and make sorting their ids cheap.
+  relisted_id_count_ = unwritten.size();
+  // Lists of an eighth of the unwritten rows are long enough for may_refresh_list(), and make sorting their ids cheap.
   asked.limit =
-      relisted_ + in_flight.size() + std::min(entries_.size(), kMaxSkipped) +
+      relisted_id_count_ + in_flight.size() + std::min(entries_.size(), kMaxSkipped) +
       std::max({kShortestList, kBatchesPerList * request.limit, active_work.unwritten.size() / kRelistedPerEvent});
-  const NewEvents found = read_list(table, asked, relisted_ + in_flight.size(), now);
+  const NewEvents found = read_list(table, asked, relisted_id_count_ + in_flight.size(), now);
 
   std::deque<Entry> before = std::exchange(entries_, {});
   const bool are_keys_old =
@@ -344,30 +351,30 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
     if ((done != unwritten.end() && *done == id) || active_work.flights.contains(id)) continue;
     entries_.push_back(old != before.end() && old->id == id ? std::move(*old) : Entry{id});
   }
-  blockers_.clear();
-  for (const Blocker& one : found.blockers) block(aggregate_hash(one.aggregate_type, one.aggregate_id), one.id);
+  blocker_id_by_aggregate_.clear();
+  for (const Blocker& one : found.blockers) add_blocker(aggregate_hash(one.aggregate_type, one.aggregate_id), one.id);
   first_due_ = found.first_due;
   listed_at_ = now;
   is_stale_ = false;
-  truncated_ = found.ids.size() >= asked.limit;
+  is_list_truncated_ = found.ids.size() >= asked.limit;
   incomplete_ = found.incomplete;
-  progress_at_list_ = chosen_ + active_work.unwritten.written();
+  progress_at_list_ = chosen_event_count_ + active_work.unwritten.written();
 }
 
-void NewEventQueue::block(std::uint64_t aggregate, std::int64_t id) {
-  std::int64_t& first = blockers_.try_emplace(aggregate, id).first->second;
+void NewEventQueue::add_blocker(std::uint64_t aggregate, std::int64_t id) {
+  std::int64_t& first = blocker_id_by_aggregate_.try_emplace(aggregate, id).first->second;
   first = std::min(first, id);
 }
 
 void NewEventQueue::give_back(std::int64_t id, const EventKeys& keys) {
-  block(keys.aggregate, id);
+  add_blocker(keys.aggregate, id);
   is_stale_ = true;
 }
 
 void NewEventQueue::forget() noexcept {
   entries_.clear();
   listed_at_.reset();
-  searched_to_ = 0;
+  searched_up_to_id_ = 0;
 }
 
 }  // namespace waybill::write_once

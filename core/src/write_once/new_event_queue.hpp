@@ -137,42 +137,44 @@ class NewEventQueue {
   };
   class QueuePass;
 
-  [[nodiscard]] bool may_list(const ActiveWork& active_work, Timestamp now) const;
+  [[nodiscard]] bool may_refresh_list(const ActiveWork& active_work, Timestamp now) const;
   /// Returns whether the list was expensive to make, and too few events have been chosen from it to justify another.
-  [[nodiscard]] bool is_list_unamortized() const noexcept { return is_costly_ && chosen_ < amortized_at_; }
+  [[nodiscard]] bool is_list_unamortized() const noexcept {
+    return is_list_costly_ && chosen_event_count_ < amortized_at_chosen_count_;
+  }
   /// Reads a list, raising the limits in `asked` if there are many blockers. `known` is how many of the listed ids will
   /// belong to events that were chosen already.
   [[nodiscard]] NewEvents read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now);
   void list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work, Timestamp now);
   [[nodiscard]] bool finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now);
-  void block(std::uint64_t aggregate, std::int64_t id);
+  void add_blocker(std::uint64_t aggregate, std::int64_t id);
 
   std::deque<Entry> entries_;
   /// For each aggregate, the lowest id that its later events must wait for.
-  std::unordered_map<std::uint64_t, std::int64_t> blockers_;
+  std::unordered_map<std::uint64_t, std::int64_t> blocker_id_by_aggregate_;
   std::optional<Timestamp> first_due_;
   std::optional<Timestamp> listed_at_;  ///< The time is empty when there is no list.
   /// When the rows of skipped events were last read. A time in the future says that usual claims deal with them until
   /// then.
   Timestamp skipped_keys_read_at_{};
-  std::int64_t searched_to_{0};  ///< Up to this id, finds_event_behind_skipped() has found nothing.
+  std::int64_t searched_up_to_id_{0};  ///< Up to this id, finds_event_behind_skipped() has found nothing.
   Timestamp searched_at_{};
   Partitions partitions_;
   bool is_stale_{false};
-  bool truncated_{false};
+  bool is_list_truncated_{false};
   bool incomplete_{false};
   /// Making the current list took reading very many blockers.
-  bool is_costly_{false};
+  bool is_list_costly_{false};
   /// When the last costly list was made.
-  Timestamp costly_at_{};
-  /// A costly list has paid for itself once `chosen_` has reached this value.
-  std::uint64_t amortized_at_{0};
+  Timestamp last_costly_list_at_{};
+  /// A costly list has paid for itself once `chosen_event_count_` has reached this value.
+  std::uint64_t amortized_at_chosen_count_{0};
   /// The number of unwritten rows whose ids the last list had to read again.
-  std::size_t relisted_{0};
-  std::uint64_t chosen_{0};
+  std::size_t relisted_id_count_{0};
+  std::uint64_t chosen_event_count_{0};
   std::uint64_t progress_at_list_{0};
   /// The average size of the events that were last read, or a guess before the first read.
-  std::size_t event_bytes_{std::size_t{64} << 10U};
+  std::size_t average_event_bytes_{std::size_t{64} << 10U};
 };
 
 }  // namespace waybill::write_once

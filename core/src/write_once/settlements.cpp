@@ -16,10 +16,11 @@ std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlem
   SettlementGroups groups = group_settlements(settlements);
   if (!groups.never_begun.empty()) forget_late_cancels(*inner_, groups.never_begun);
   if (!groups.delivered.empty()) write_delivered(settlements, groups);
-  if (!groups.unclaimed.empty()) claim_failed(settlements, groups);
+  if (!groups.unclaimed.empty()) claim_rows_of_failed_events(settlements, groups);
   std::vector<SettleStatus> statuses = settle_as_usual(settlements, groups);
   for (std::size_t at = 0; at < settlements.size(); ++at)
-    if (const auto answered = answers_.extract(settlements[at].token.id)) statuses[at] = answered.mapped();
+    if (const auto answered = unreturned_settle_results_.extract(settlements[at].token.id))
+      statuses[at] = answered.mapped();
   leave_routes_that_are_down();
   try {
     yield_partitions();
@@ -35,21 +36,21 @@ Connection::SettlementGroups Connection::group_settlements(std::span<const Settl
   if (!active_work_.flights.empty()) shared_->check_lease(*inner_, now());
   for (std::size_t at = 0; at < settlements.size(); ++at) {
     const Settlement& one = settlements[at];
-    if (answers_.contains(one.token.id)) continue;
-    const InFlightEvent* flight = flight_of(one.token);
+    if (unreturned_settle_results_.contains(one.token.id)) continue;
+    const InFlightEvent* flight = find_in_flight(one.token);
     if (flight != nullptr && flight->cancel_reported && one.command == Command::release && !one.next_retry_time &&
         is_recent(flight->completion.sent, now(), kCancelNoticedWithin))
       groups.never_begun.push_back(one.token.id);
     if (flight == nullptr || flight->claimed || !transition(one.command).fenced)
       groups.usual.push_back(at);
     else if (one.command == Command::expire)
-      answers_[one.token.id] = SettleStatus::fenced;
+      unreturned_settle_results_[one.token.id] = SettleStatus::fenced;
     else if (flight->lost)
-      answer(one, SettleStatus::fenced);
+      record_settle_result(one, SettleStatus::fenced);
     else if (one.command == Command::succeed)
       groups.delivered.emplace_back(flight->completion, at);
     else if (one.command == Command::release && !one.next_retry_time)
-      answer(one, SettleStatus::applied);  // The row is as a release would leave it.
+      record_settle_result(one, SettleStatus::applied);  // The row is as a release would leave it.
     else
       groups.unclaimed.push_back(at);
   }
@@ -59,9 +60,9 @@ Connection::SettlementGroups Connection::group_settlements(std::span<const Settl
   return groups;
 }
 
-void Connection::answer(const Settlement& settlement, SettleStatus status) {
-  answers_[settlement.token.id] = status;
-  const InFlightEvent* flight = flight_of(settlement.token);
+void Connection::record_settle_result(const Settlement& settlement, SettleStatus status) {
+  unreturned_settle_results_[settlement.token.id] = status;
+  const InFlightEvent* flight = find_in_flight(settlement.token);
   if (flight == nullptr || status == SettleStatus::locked) return;
   if (settlement.command != Command::succeed || status == SettleStatus::fenced || flight->replaced)
     shared_->queue.give_back(settlement.token.id, flight->keys);
@@ -98,29 +99,29 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
     records.back().push_back(events[at]);
   }
   save_records(*inner_, records);
-  log_changed(completed.changed);
+  log_rows_changed_by_others(completed.changed);
   locked.lock();
   for (Record& record : records) {
     record.shrink_to_fit();
     active_work_.unwritten.add(std::move(record), defers_row_writes ? std::nullopt : std::optional(time));
   }
-  for (const auto& [event, at] : groups.delivered) answer(settlements[at], SettleStatus::applied);
+  for (const auto& [event, at] : groups.delivered) record_settle_result(settlements[at], SettleStatus::applied);
 }
 
 // Claims the rows of unclaimed events that have failed or are postponed, and moves their settlements to `usual`. A
 // settlement whose row can't be claimed is answered here, as locked or fenced.
-void Connection::claim_failed(std::span<const Settlement> settlements, SettlementGroups& groups) {
+void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlements, SettlementGroups& groups) {
   std::map<std::string_view, std::vector<std::int64_t>> by_owner;
   for (const std::size_t at : groups.unclaimed)
     by_owner[settlements[at].token.owner].push_back(settlements[at].token.id);
   for (auto& [owner, ids] : by_owner) {
     std::sort(ids.begin(), ids.end());
-    (void)claim_listed(std::move(ids), std::string(owner));
+    (void)claim_rows_by_id(std::move(ids), std::string(owner));
   }
   auto locked = lock();
   std::vector<Completion> tried;
   for (const std::size_t at : groups.unclaimed)
-    if (const InFlightEvent* flight = flight_of(settlements[at].token);
+    if (const InFlightEvent* flight = find_in_flight(settlements[at].token);
         flight != nullptr && !flight->claimed && is_failure(settlements[at].command))
       tried.push_back(flight->completion);
   locked.unlock();
@@ -129,7 +130,7 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Settlemen
   std::optional<std::string> leases;
   for (const std::size_t at : groups.unclaimed) {
     const Settlement& one = settlements[at];
-    const InFlightEvent* flight = flight_of(one.token);
+    const InFlightEvent* flight = find_in_flight(one.token);
     if (flight == nullptr || flight->claimed) {
       groups.usual.push_back(at);
       continue;
@@ -140,7 +141,7 @@ void Connection::claim_failed(std::span<const Settlement> settlements, Settlemen
     const std::vector<Event> row = table_.read_unclaimed({&one.token.id, 1}, 0).events;
     const bool is_unchanged = !row.empty() && is_new_event(row.front()) && EventKeys(row.front()) == flight->keys;
     const bool is_locked = one.skip_locked && is_ours && is_unchanged;
-    answer(one, is_locked ? SettleStatus::locked : SettleStatus::fenced);
+    record_settle_result(one, is_locked ? SettleStatus::locked : SettleStatus::fenced);
   }
 }
 
@@ -152,7 +153,7 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
   auto locked = lock();
   for (const std::size_t at : groups.usual) {
     Settlement& one = usual.emplace_back(settlements[at]);
-    const InFlightEvent* flight = flight_of(one.token);
+    const InFlightEvent* flight = find_in_flight(one.token);
     if (flight == nullptr) continue;
     one.token = flight->claimed.value_or(one.token);
     if (flight->replaced) one = {.token = one.token, .command = Command::release, .next_retry_time = {}, .reason = {}};
@@ -166,7 +167,7 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
     statuses[groups.usual[place]] = answered[place];
     if (is_failure(one.command)) active_work_.claimed_at.clear();
     if (one.next_retry_time) shared_->queue.note_due(*one.next_retry_time);
-    if (flight_of(one.token) != nullptr) answer(one, answered[place]);
+    if (find_in_flight(one.token) != nullptr) record_settle_result(one, answered[place]);
   }
   return statuses;
 }
@@ -199,11 +200,11 @@ bool Connection::write_some_records() {
   active_work_.unwritten.end_write(records, &written.locked, time);
   shared_->queue.mark_stale();
   locked.unlock();
-  log_changed(written.changed);
+  log_rows_changed_by_others(written.changed);
   return true;
 }
 
-void Connection::log_changed(std::size_t events) const {
+void Connection::log_rows_changed_by_others(std::size_t events) const {
   if (events == 0 || !shared_->options.log) return;
   shared_->options.log(LogLevel::info, "others have changed, claimed or removed " + counted(events, "delivered event") +
                                            " before the delivery was written");
@@ -216,7 +217,7 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
   auto locked = lock();
   bool is_renewed = false;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
-    const InFlightEvent* flight = flight_of(tokens[at]);
+    const InFlightEvent* flight = find_in_flight(tokens[at]);
     if (flight == nullptr || flight->claimed) {
       usual.push_back(flight == nullptr ? tokens[at] : *flight->claimed);
       places.push_back(at);

@@ -1,3 +1,7 @@
+// Takes, renews and gives up a write-once relay's lease on partitions. Such a relay delivers events without claiming
+// their rows, so only this lease keeps other relays from sending the same events. A "usual" claim is one that does mark
+// the rows.
+
 #include "write_once/shared.hpp"
 
 #include <algorithm>
@@ -10,7 +14,7 @@ WriteOnce::Shared::Shared(WriteOnceOptions given)
     : options(std::move(given)),
       lease(options.group, options.owner, options.lease, std::max<std::size_t>(options.gates.size(), 1),
             options.stopwatch),
-      probes_(lease.routes()) {}
+      is_probe_waiting_(lease.routes()) {}
 
 std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
   std::size_t route = 0;
@@ -20,7 +24,9 @@ std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
 
 // Returns whether the lease can be relied on without reading it. A renewal leaves at least three quarters of the
 // lease's length, and heartbeats come after a third.
-bool WriteOnce::Shared::is_valid(Timestamp now) const { return is_recent(renewed_at_, now, options.lease * 2 / 5); }
+bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
+  return is_recent(lease_renewed_at_, now, options.lease * 2 / 5);
+}
 
 // Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
 bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(previous_claim_at_, now, options.lease / 4); }
@@ -41,18 +47,19 @@ bool WriteOnce::Shared::is_slow() const {
 
 // Returns whether the relay wants partitions of this route. A gate closes as soon as it admits a probe, but the probe
 // still needs a partition in which to find its event.
-bool WriteOnce::Shared::wants(std::size_t route, Timestamp now) const {
-  return options.gates.empty() || probes_[route] || options.gates[route]->may_deliver(now);
+bool WriteOnce::Shared::wants_partitions_of(std::size_t route, Timestamp now) const {
+  return options.gates.empty() || is_probe_waiting_[route] || options.gates[route]->may_deliver(now);
 }
 
 bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
   bool is_steady = !is_busy(now);
   for (std::size_t route = 0; route < lease.routes(); ++route) {
     const bool wanted = lease.share(route).wanted;
-    if (wanted != wants(route, now)) return true;
+    if (wanted != wants_partitions_of(route, now)) return true;
     is_steady = is_steady && (lease.held(route).all() || (!wanted && options.gates[route]->next_time(now) > now));
   }
-  return must_load_ || (!is_steady && !is_recent(renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8)));
+  return must_load_records_ ||
+         (!is_steady && !is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8)));
 }
 
 bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now) {
@@ -66,9 +73,9 @@ bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now)
 
 std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& store, const ClaimRequest& request,
                                                              Timestamp now) {
-  probes_[route_of(request)] = request.probe;
+  is_probe_waiting_[route_of(request)] = request.probe;
   const bool yields = yield_partitions(store, now);
-  if (is_valid(now) && !is_renewal_due(now)) return std::nullopt;
+  if (is_lease_certainly_valid(now) && !is_renewal_due(now)) return std::nullopt;
   // The delivery records are read after the lease's entry, because only a relay that changes that entry can add a
   // record.
   std::optional<PartitionLease::Holders> holders;
@@ -77,7 +84,7 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
     return !holders->others && is_idle() && write_once::record_names(store).empty();
   };
   try {
-    if (is_valid(now) || !is_alone() || (is_busy(now) && !yields)) {
+    if (is_lease_certainly_valid(now) || !is_alone() || (is_busy(now) && !yields)) {
       if (yields && holders && holders->others) return std::nullopt;  // They yield too, or have room for the work.
       follows_own_claims_ = follows_own_claims_ && holders && !holders->others;
       renew(store, store.now());
@@ -87,7 +94,7 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
     // Only a usual claim can make room on a full disk.
     if (error.code() != ErrorCode::full || !is_alone()) throw;
   }
-  renewed_at_.reset();
+  lease_renewed_at_.reset();
   follows_own_claims_ = true;
   queue.forget();
   return std::move(holders->note);
@@ -96,12 +103,12 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
 void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector<PartitionLease::Demand> demands(lease.routes());
   for (std::size_t route = 0; route < demands.size(); ++route) {
-    demands[route].wanted = wants(route, now);
+    demands[route].wanted = wants_partitions_of(route, now);
     demands[route].takes_rest = !demands[route].wanted && options.gates[route]->next_time(now) <= now;
   }
   for (const auto& [id, flight] : active_work.flights)
     if (flight.is_unclaimed() && !flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
-  renewed_at_.reset();
+  lease_renewed_at_.reset();
   leased_at_ = now;
   lease.renew_routes(store, demands);
   mark_lost_outside(
@@ -113,7 +120,7 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
     is_needed = is_needed || demands[route].wanted || lease.share(route).kept.bits != 0;
   }
   if (has_gained) {
-    must_load_ = true;
+    must_load_records_ = true;
     last_position_.reset();
     queue.forget();
     if (!follows_own_claims_) ++takeovers;
@@ -122,13 +129,13 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   // A conflicting relay registers itself and then waits for the leases. This relay renews its lease and then reads the
   // list of relays. So at least one of the two sees the other.
   check_for_conflicting_relay(store, now);
-  if (is_needed) renewed_at_ = now;
-  if (!must_load_ && is_recent(loaded_at_, now, options.lease)) return;
+  if (is_needed) lease_renewed_at_ = now;
+  if (!must_load_records_ && is_recent(records_loaded_at_, now, options.lease)) return;
   // Load old records too, since no relay may know of them: the answer to the write was lost, or the writer died without
   // partitions.
-  active_work.unwritten.load(store, now, must_load_ ? Duration{0} : options.lease * 2);
-  must_load_ = false;
-  loaded_at_ = now;
+  active_work.unwritten.load(store, now, must_load_records_ ? Duration{0} : options.lease * 2);
+  must_load_records_ = false;
+  records_loaded_at_ = now;
 }
 
 void WriteOnce::Shared::set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search) {
@@ -143,21 +150,22 @@ void WriteOnce::Shared::check_for_conflicting_relay(IEventRepository& store, Tim
 
 void WriteOnce::Shared::leave_routes_that_are_down(IEventRepository& store) try {
   for (std::size_t route = 0; route < options.gates.size(); ++route)
-    if (lease.share(route).kept.bits != 0 && options.gates[route]->is_down() && !wants(route, store.now()))
+    if (lease.share(route).kept.bits != 0 && options.gates[route]->is_down() &&
+        !wants_partitions_of(route, store.now()))
       return renew(store, store.now());
 } catch (const StorageError&) {
   // The caller's result must not be lost, and the lease runs out by itself.
 }
 
 void WriteOnce::Shared::resign(IEventRepository& store) {
-  renewed_at_.reset();
+  lease_renewed_at_.reset();
   mark_lost_outside([](std::size_t) { return Partitions{0}; });
   lease.resign(store);
   leased_at_.reset();
 }
 
 void WriteOnce::Shared::check_lease(IEventRepository& store, Timestamp now) {
-  if (is_valid(now)) return;
+  if (is_lease_certainly_valid(now)) return;
   const std::string note = store.note(lease.note_name()).value_or("");
   mark_lost_outside([&](std::size_t route) { return lease.own_in(note, route); });
 }
@@ -189,7 +197,7 @@ ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::v
 
 void WriteOnce::Shared::record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
   if (result.events.empty()) return;
-  probes_[route_of(request)] = false;
+  is_probe_waiting_[route_of(request)] = false;
   if (last_position_) last_position_ = std::max(*last_position_, position_of(result.events.back()).time);
   if (request.probe) return;
   const bool is_full = result.events.size() > 1 && (result.events.size() == request.limit || result.more);

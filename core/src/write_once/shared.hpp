@@ -83,23 +83,23 @@ class WriteOnce::Shared {
   std::optional<Timestamp> head_of_line_blocked_at{};
 
  private:
-  [[nodiscard]] bool is_valid(Timestamp now) const;
+  [[nodiscard]] bool is_lease_certainly_valid(Timestamp now) const;
   [[nodiscard]] bool is_busy(Timestamp now) const;
   [[nodiscard]] bool is_idle() const;
   [[nodiscard]] bool is_slow() const;
-  [[nodiscard]] bool wants(std::size_t route, Timestamp now) const;
+  [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
   [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
   void mark_lost_outside(const std::function<Partitions(std::size_t route)>& partitions_of);
 
-  std::optional<Timestamp> renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
-  std::optional<Timestamp> leased_at_;   ///< Others wait for the relay until one lease after this.
-  std::vector<bool> probes_;             ///< For each route, whether a probe waits for an event.
+  std::optional<Timestamp> lease_renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
+  std::optional<Timestamp> leased_at_;         ///< Others wait for the relay until one lease after this.
+  std::vector<bool> is_probe_waiting_;         ///< For each route, whether a probe waits for an event.
   std::function<bool(IEventRepository&)> finds_conflicting_relay_{options.has_rival};
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;
-  bool must_load_{false};
-  Timestamp loaded_at_{};
+  bool must_load_records_{false};
+  Timestamp records_loaded_at_{};
   bool follows_own_claims_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
   std::optional<Timestamp> last_claim_at_;
   std::optional<Timestamp> previous_claim_at_;

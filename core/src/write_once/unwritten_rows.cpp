@@ -1,3 +1,6 @@
+// Tracks in memory the events that a write-once relay has delivered but whose rows still say pending, and hands them to
+// its workers to be written. They are grouped in delivery records, one for each claim.
+
 #include "write_once/unwritten_rows.hpp"
 
 #include <algorithm>
@@ -8,7 +11,7 @@
 namespace waybill::write_once {
 
 void UnwrittenRows::add(Record record, std::optional<Timestamp> found_locked) {
-  events_ += record.size();
+  event_count_ += record.size();
   entries_.push_back({std::move(record), false, found_locked});
 }
 
@@ -27,7 +30,7 @@ void UnwrittenRows::load(IEventRepository& store, Timestamp now, Duration least_
 
 std::vector<std::int64_t> UnwrittenRows::ids() const {
   std::vector<std::int64_t> ids;
-  ids.reserve(events_);
+  ids.reserve(event_count_);
   for (const Entry& entry : entries_)
     for (const Completion& event : entry.record) ids.push_back(event.id);
   if (!std::is_sorted(ids.begin(), ids.end())) std::stable_sort(ids.begin(), ids.end());
@@ -63,8 +66,8 @@ void UnwrittenRows::end_write(std::span<const Record* const> records, std::vecto
     while (&entry->record != record) ++entry;
     entry->reserved = false;
     if (locked == nullptr) continue;
-    events_ -= record->size();
-    written_ += record->size();
+    event_count_ -= record->size();
+    written_event_count_ += record->size();
     entry = entries_.erase(entry);
   }
   if (locked == nullptr) return;

@@ -1,4 +1,5 @@
 #pragma once
+// Tracks the rows that a write-once relay has yet to update after delivering their events.
 
 #include <list>
 
@@ -20,9 +21,9 @@ class UnwrittenRows {
   /// Adds the store's records that are not in the list yet, except those sent less than `least_age` from `now`.
   void load(IEventRepository& store, Timestamp now, Duration least_age);
 
-  [[nodiscard]] std::size_t size() const noexcept { return events_; }
+  [[nodiscard]] std::size_t size() const noexcept { return event_count_; }
   /// Returns a running count of the events in the records that end_write() has removed.
-  [[nodiscard]] std::uint64_t written() const noexcept { return written_; }
+  [[nodiscard]] std::uint64_t written() const noexcept { return written_event_count_; }
   /// Returns the ids of the events of all records, ascending.
   [[nodiscard]] std::vector<std::int64_t> ids() const;
   /// Returns the delivery time of the first record that does not wait for a locked row, if there is one.
@@ -44,8 +45,8 @@ class UnwrittenRows {
   };
 
   std::list<Entry> entries_;
-  std::size_t events_{0};
-  std::uint64_t written_{0};
+  std::size_t event_count_{0};
+  std::uint64_t written_event_count_{0};
 };
 
 }  // namespace waybill::write_once

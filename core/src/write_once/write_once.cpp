@@ -1,3 +1,6 @@
+// Implements the public class WriteOnce. It wraps a store's connections so that a relay updates each new event's row
+// only once, after the delivery, instead of also at the claim.
+
 #include "waybill/write_once.hpp"
 
 #include "waybill/owner.hpp"
