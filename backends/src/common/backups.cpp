@@ -1,3 +1,6 @@
+// The parts of backup and restore that all stores share: writing a file under a temporary name until it is complete
+// (DraftFile), and recording a restore so that `waybill doctor` can report it.
+
 #include "common/backups.hpp"
 
 #include <fcntl.h>
@@ -43,12 +46,12 @@ void sync_folder_of(const std::string& path) {
   ::close(folder);
 }
 
-DraftFile::DraftFile(const BackupFile& target) : target_(target.path), replaces_(target.replace) {
+DraftFile::DraftFile(const BackupFile& target) : target_(target.path), replaces_existing_(target.replace) {
   std::error_code ignored;
   if (std::filesystem::exists(target_, ignored)) {
     if (!std::filesystem::is_regular_file(target_, ignored))
       throw StorageError(ErrorCode::invalid, "'" + target_ + "' is not a regular file; give the path of one");
-    if (!replaces_) refuse_replacing(target_);
+    if (!replaces_existing_) refuse_replacing(target_);
     target_ = std::filesystem::canonical(target_);  // Replace a symlink's target, not the link.
   }
   path_ = target_ + ".partial-XXXXXX";
@@ -68,10 +71,10 @@ void DraftFile::publish() {
   if (::fsync(file_) != 0) throw_file_error("write", target_);
   // Unlike rename(), link() fails if the target exists. On a file system without links, the best that can be done is to
   // check for the target just before renaming.
-  if (!replaces_ && ::link(path_.c_str(), target_.c_str()) == 0) {
+  if (!replaces_existing_ && ::link(path_.c_str(), target_.c_str()) == 0) {
     ::unlink(path_.c_str());
   } else {
-    if (!replaces_ && ::access(target_.c_str(), F_OK) == 0) refuse_replacing(target_);
+    if (!replaces_existing_ && ::access(target_.c_str(), F_OK) == 0) refuse_replacing(target_);
     if (std::rename(path_.c_str(), target_.c_str()) != 0) throw_file_error("write", target_);
   }
   ::close(std::exchange(file_, -1));
@@ -93,14 +96,14 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
   return static_cast<std::uint64_t>(count);
 }
 
-std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more) {
+std::string record_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more) {
   std::string words = "restored from " + (taken.empty() ? "a copy" : "the backup of " + taken) + more;
   const std::string note = format_time(now) + ": " + words;
   statements.set_note(notes::kRestored, note);
   return words;
 }
 
-std::pair<std::string_view, std::string_view> time_and_text(std::string_view note) {
+std::pair<std::string_view, std::string_view> split_time_and_text(std::string_view note) {
   const std::size_t end = note.find(": ");
   return {note.substr(0, end), end == std::string_view::npos ? note : note.substr(end + 2)};
 }
@@ -108,7 +111,7 @@ std::pair<std::string_view, std::string_view> time_and_text(std::string_view not
 std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now) {
   try {
     std::string note = statements.note(name).value_or("");
-    const std::optional<Timestamp> time = parse_time(time_and_text(note).first);
+    const std::optional<Timestamp> time = parse_time(split_time_and_text(note).first);
     if (time && *time > now - std::chrono::days{30}) return note;
   } catch (const StorageError&) {
     // Other findings say why the notes can't be read.

@@ -30,7 +30,7 @@ class DraftFile {
  private:
   std::string target_;
   std::string path_;
-  bool replaces_;
+  bool replaces_existing_;
   int file_{-1};
 };
 
@@ -48,9 +48,10 @@ void sync_folder_of(const std::string& path);
 void renumber_lost_keys(Statements& statements, Timestamp now);
 [[nodiscard]] std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen);
 /// Records the restore for `doctor`, and returns a description of it. Call it in a transaction.
-std::string note_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more = {});
+std::string record_restore(Statements& statements, Timestamp now, const std::string& taken,
+                           const std::string& more = {});
 /// Splits a note of the form `TIME: TEXT`. One without that separator is returned as both parts.
-[[nodiscard]] std::pair<std::string_view, std::string_view> time_and_text(std::string_view note);
+[[nodiscard]] std::pair<std::string_view, std::string_view> split_time_and_text(std::string_view note);
 /// Returns the metadata entry `name`, of the form `TIME: TEXT`, if its time is within the last 30 days.
 [[nodiscard]] std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now);
 /// Adds a finding if the store was restored within the last 30 days.

@@ -1,3 +1,6 @@
+// What a consumer of a broker needs from an SQL store: it stores an unusable message as a dead event, and records in
+// the inbox table which messages it has handled.
+
 #include "common/consuming.hpp"
 
 #include "common/dialect.hpp"

@@ -1,3 +1,6 @@
+// Reads and writes an SQL store's counters, such as the number of purged events, and its metadata entries, which the
+// code calls notes.
+
 #include "common/counters.hpp"
 
 #include <array>

@@ -74,7 +74,7 @@ class Dialect {
   /// Returns two hexadecimal digits for each byte of a text's UTF-8, or NULL for NULL.
   [[nodiscard]] virtual std::string hex_of(const std::string& text) const = 0;
   /// Makes a text fit to be joined and compared with waybill's own, whatever its character set and collation are.
-  [[nodiscard]] virtual std::string unicode(const std::string& text) const = 0;
+  [[nodiscard]] virtual std::string as_comparable_text(const std::string& text) const = 0;
   /// Cuts a text to what the delivery table keeps of it.
   [[nodiscard]] virtual std::string clipped(const std::string& text) const = 0;
   /// Returns the text `front`, followed by a hash of each column. The result is stored, so it must never change.
@@ -85,24 +85,24 @@ class Dialect {
 
   [[nodiscard]] virtual bool may_hold_bytes(const Column& column) const = 0;
   /// Returns whether its text may be too long for the delivery table, although `max_chars` does not say so.
-  [[nodiscard]] virtual bool may_be_long(const Column& column) const = 0;
+  [[nodiscard]] virtual bool may_exceed_kept_length(const Column& column) const = 0;
   /// Returns whether as_text() of the column can stand in an UPDATE.
-  [[nodiscard]] virtual bool is_text_in_updates(const Column& column) const = 0;
+  [[nodiscard]] virtual bool can_read_text_in_update(const Column& column) const = 0;
   /// Returns the condition that a column that may hold bytes is UTF-8 or NULL.
   [[nodiscard]] virtual std::string is_utf8(const Column& column) const = 0;
   /// Returns the condition that the value is a 32-bit integer, or nothing if the column's type guarantees it.
-  [[nodiscard]] virtual std::string is_int(const Column& column) const = 0;
-  /// Converts a value for which is_int() holds.
+  [[nodiscard]] virtual std::string is_int32_condition(const Column& column) const = 0;
+  /// Converts a value for which is_int32_condition() holds.
   [[nodiscard]] virtual std::string as_int(const Column& column) const = 0;
   /// Bytes are read as text_of_bytes() does, and those that are neither text nor a UUID are shown as `0x…`.
   [[nodiscard]] virtual std::string as_text(const Column& column) const = 0;
   /// Returns the text `front`, a RawKind and the unchanged value (see raw_value.hpp).
-  [[nodiscard]] virtual std::string as_raw(const std::string& front, const Column& column) const = 0;
+  [[nodiscard]] virtual std::string as_tagged_raw_value(const std::string& front, const Column& column) const = 0;
   /// Returns the characters of the string at the path, or another value's JSON with a number's digits as written. The
   /// result is NULL for `null`, and if the column is no JSON or has nothing there.
   [[nodiscard]] virtual std::string text_at(const Column& column, const detail::JsonPath& path) const = 0;
   /// Returns the condition that the value is stored as a whole number, or nothing if the column's type rules that out.
-  [[nodiscard]] virtual std::string is_stored_integer(const Column& column) const = 0;
+  [[nodiscard]] virtual std::string stored_integer_condition(const Column& column) const = 0;
   /// Returns a part of a key in a form that finds the row again when it is bound as a parameter.
   [[nodiscard]] virtual std::string as_parameter(const Column& column) const = 0;
   /// Returns the condition that a part of a key identifies a row, or nothing if the database guarantees it.
@@ -149,10 +149,10 @@ class Dialect {
   /// Returns a column of the copies as an index names it.
   [[nodiscard]] virtual std::string indexed(const Column& copy) const = 0;
   /// Converts a value of any type, to store it in `copy` or to find it there by an index.
-  [[nodiscard]] virtual std::string as_copy(const std::string& value, const Column& copy) const = 0;
+  [[nodiscard]] virtual std::string as_copy_column_value(const std::string& value, const Column& copy) const = 0;
   /// Returns the condition that the row's `original` has the value that `copy` has in the table `c`. An index of the
   /// original can serve it.
-  [[nodiscard]] virtual std::string is_original(const Column& original, const Column& copy) const = 0;
+  [[nodiscard]] virtual std::string matches_copy_condition(const Column& original, const Column& copy) const = 0;
   /// Returns the statement that undoes `create_copy_trigger`. The name is plain text.
   [[nodiscard]] virtual std::string drop_trigger(const std::string& name) const = 0;
 

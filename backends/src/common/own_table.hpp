@@ -31,7 +31,7 @@ class OwnTable : public Table {
     if (result.more) return result;
     result = scan();
     set_repetitions_aside(*this, result);
-    if (!request.probe) positions_.lift(result.events);  // A probe may not have written its row.
+    if (!request.probe) positions_.move_after_last_position(result.events);  // A probe may not have written its row.
     return result;
   }
   void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final {

@@ -1,3 +1,6 @@
+// Keeps the order of a replay stable when the clock is set back. A delivered event's position in a replay is the time
+// of its claim, so a claim whose time would lie before the last position gets a time just after it.
+
 #include "common/positions.hpp"
 
 #include <algorithm>
@@ -25,22 +28,22 @@ std::optional<Timestamp> last_position_time(Statements& statements) {
   return std::max(first_time(statements.named("last_published")).value_or(Timestamp{}), gone);
 }
 
-void RisingPositions::lift(std::vector<Event>& claimed) {
+void RisingPositions::move_after_last_position(std::vector<Event>& claimed) {
   if (claimed.empty()) return;
   const auto earlier = [](const Event& a, const Event& b) { return a.last_publish_time < b.last_publish_time; };
   const auto [first, last] = std::minmax_element(claimed.begin(), claimed.end(), earlier);
   const Timestamp time = position_of(*first).time;
   const std::optional<Timestamp> stored = !last_ || time < *last_ ? last_position_time(statements_) : std::nullopt;
   const Timestamp reached = stored ? std::max(*stored, last_.value_or(*stored)) : time;
-  lifted_ = time < reached;
-  last_ = lifted_ ? reached + Duration{1} : position_of(*last).time;
-  if (!lifted_) return;
+  was_last_claim_moved_ = time < reached;
+  last_ = was_last_claim_moved_ ? reached + Duration{1} : position_of(*last).time;
+  if (!was_last_claim_moved_) return;
   for (Event& event : claimed) event.last_publish_time = last_;
   statements_.run_for(statements_.text("set_claim_time"), ids_of(claimed), last_);
 }
 
 void RisingPositions::lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
-  if (!lifted_) return;
+  if (!was_last_claim_moved_) return;
   std::vector<std::int64_t> ids;
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (settlements[at].command != Command::succeed && statuses[at] == SettleStatus::applied)

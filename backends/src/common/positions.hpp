@@ -23,14 +23,15 @@ class RisingPositions {
   explicit RisingPositions(Statements& statements) : statements_(statements) {}
 
   /// Moves the claim time of these events after the last position, if it is not there already.
-  void lift(std::vector<Event>& claimed);
-  /// Undoes lift() for events that were not delivered, so that their wait does not seem to begin in the future.
+  void move_after_last_position(std::vector<Event>& claimed);
+  /// Undoes move_after_last_position() for events that were not delivered, so that their wait does not seem to begin in
+  /// the future.
   void lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
 
  private:
   Statements& statements_;
   std::optional<Timestamp> last_{};
-  bool lifted_{false};  ///< The last claim was lifted.
+  bool was_last_claim_moved_{false};  ///< The last claim was lifted.
 };
 
 }  // namespace waybill::backends

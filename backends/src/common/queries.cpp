@@ -1,3 +1,6 @@
+// The read-only queries that are the same in all SQL stores: finding events by number, reading their attempts, sampling
+// and counting them for statistics, and reading delivered events for a replay.
+
 #include "common/queries.hpp"
 
 #include <algorithm>
@@ -163,7 +166,7 @@ EventCounts counts_of(Table& table, Statement& groups) {
   counts.backlog = {stats.of(Status::pending), stats.of(Status::in_progress), stats.of(Status::failed) - stats.dead,
                     create_time_of(table, first), stats.dead};
   for (const auto& [place, depth] : by_channel) counts.by_channel.push_back({place.first, place.second, depth});
-  stats = with_gone(table, stats);
+  stats = with_removed_event_counts(table, stats);
   return counts;
 }
 
@@ -176,7 +179,7 @@ void add_counters(Table& table, Stats& stats) {
   table.add_own_counters(stats);
 }
 
-Stats with_gone(Table& table, Stats stats) {
+Stats with_removed_event_counts(Table& table, Stats stats) {
   Statements& upkeep = table.upkeep();
   add_counters(table, stats);
   if (table.traits().archive)

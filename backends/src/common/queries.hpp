@@ -25,7 +25,7 @@ namespace waybill::backends {
 /// Sets the numbers of purged and dropped events, the time of the last drop, and the store's own counters.
 void add_counters(Table& table, Stats& stats);
 /// Adds the numbers of archived, purged and dropped events.
-[[nodiscard]] Stats with_gone(Table& table, Stats stats);
+[[nodiscard]] Stats with_removed_event_counts(Table& table, Stats stats);
 
 /// Binds the dialect's statement `published`, which selects `columns` of the delivered events after a position.
 using PublishedRows = std::function<Statement&(std::string_view columns, const Position& after, std::size_t limit)>;

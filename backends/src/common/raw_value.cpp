@@ -1,3 +1,6 @@
+// Turns the payload and the headers of an existing table's row into JSON. The SELECT returns each as one "raw" string,
+// which has the mapping's settings followed by the column's unchanged value; raw_value.hpp describes that format.
+
 #include "common/raw_value.hpp"
 
 #include <algorithm>

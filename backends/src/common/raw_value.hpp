@@ -21,7 +21,7 @@ inline constexpr std::string_view kRawMark = "waybill raw,";
 
 /// The letters of the items.
 enum class RawItem : char { path = 'p', content_type = 't', header_name = 'n', header_value = 'v' };
-/// The letters of the column's value, which Dialect::as_raw() writes.
+/// The letters of the column's value, which Dialect::as_tagged_raw_value() writes.
 enum class RawKind : char { null = 'z', text = 's', bytes = 'b', hex_bytes = 'x' };
 
 /// Returns the letter as an SQL literal.

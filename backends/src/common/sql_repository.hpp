@@ -65,33 +65,34 @@ class SqlRepository final : public IEventRepository,
   }
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
-    ages_.before_claim("claim");
+    stored_ages_.before_claim("claim");
     saved_cursor_.before_claim(request);
-    ClaimResult result = refused_.claim(request);
+    ClaimResult result = refused_rows_.claim(request);
     saved_cursor_.after_claim(result);
     return result;
   }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
     require_sensible(settlements);
-    if (!settlements.empty()) ages_.before_settling("settle", settlements);
-    return refused_.settle(settlements);
+    if (!settlements.empty()) stored_ages_.before_settling("settle", settlements);
+    return refused_rows_.settle(settlements);
   }
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
     require_sensible(settlements);
     require_sensible(request);
-    ages_.before_settling("exchange", settlements);
+    stored_ages_.before_settling("exchange", settlements);
     saved_cursor_.before_claim(request);
-    ExchangeResult result = refused_.exchange(settlements, request);
+    ExchangeResult result = refused_rows_.exchange(settlements, request);
     saved_cursor_.after_claim(result.claimed);
     return result;
   }
   std::vector<SettleStatus> extend(std::span<const Token> tokens, Duration lease) override {
-    return refused_.extend(tokens, [&](std::span<const Token> part) { return extend_leases(store_, part, lease); });
+    return refused_rows_.extend(tokens,
+                                [&](std::span<const Token> part) { return extend_leases(store_, part, lease); });
   }
   std::vector<ExpiredLease> expired(std::size_t limit) override {
-    if (store_.options().mode == OpenMode::read_only) return waits_->run_out(limit);
-    zone_watch_.patrol();
-    return refused_.expired(limit, [&](std::size_t most) { return clock_watch_.expired(*waits_, most); });
+    if (store_.options().mode == OpenMode::read_only) return waits_->list_expired_leases(limit);
+    zone_watch_.check_new_events();
+    return refused_rows_.expired(limit, [&](std::size_t most) { return clock_watch_.expired(*waits_, most); });
   }
   Timestamp now() override { return store_.now(); }
   void refresh_clock() override { (void)waits_->now(); }
@@ -106,16 +107,16 @@ class SqlRepository final : public IEventRepository,
     });
   }
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
-    return store_.read("find", [&] { return in_units(find_numbers(store_.table(), numbers)); });
+    return store_.read("find", [&] { return with_corrected_time_units(find_numbers(store_.table(), numbers)); });
   }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
-    return store_.read("list", [&] { return in_units(list_events(store_, filter, page)); });
+    return store_.read("list", [&] { return with_corrected_time_units(list_events(store_, filter, page)); });
   }
   void scan(const EventFilter& filter, Page page, const GlanceVisitor& visit) override {
     store_.read("search", [&] { scan_events(store_, filter, page, visit); });
   }
   Stats stats(const StatsRequest& request) override {
-    const auto count = [&] { return with_gone(store_.table(), count_events(store_, request)); };
+    const auto count = [&] { return with_removed_event_counts(store_.table(), count_events(store_, request)); };
     return with_true_oldest(store_.read("stats", count), request, *this, true_time());
   }
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override {
@@ -140,13 +141,14 @@ class SqlRepository final : public IEventRepository,
     const auto sample = [&]() -> std::optional<std::vector<Event>> {
       Statements& view = store_.table().view(View::listed_unfinished);
       if (!view.texts().has_indexes) return std::nullopt;
-      return in_units(sample_by_indexes(view, limit));
+      return with_corrected_time_units(sample_by_indexes(view, limit));
     };
     std::optional<std::vector<Event>> events = store_.read("backlog", sample);
     if (events) return *std::move(events);
     const std::vector<Event> front = IEventRepository::sample_backlog(limit);
     const Timestamp time = this->now();
-    return store_.read("backlog", [&] { return in_units(completed_sample(store_.table(), front, limit, time)); });
+    return store_.read("backlog",
+                       [&] { return with_corrected_time_units(completed_sample(store_.table(), front, limit, time)); });
   }
   std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override {
     return store_.read("attempts", [&] { return recent_attempts_of(store_.table(), limit); });
@@ -157,8 +159,8 @@ class SqlRepository final : public IEventRepository,
   PublishedPage published(const PublishedRequest& request) override {
     require_sensible(request);
     PublishedPage page = replay(store_, request);
-    if (!replayed_ && store_.options().mode != OpenMode::read_only) mark_replayed(store_);
-    replayed_ = true;
+    if (!has_marked_replayed_ && store_.options().mode != OpenMode::read_only) mark_replayed(store_);
+    has_marked_replayed_ = true;
     return page;
   }
   std::vector<Finding> diagnose() override {
@@ -198,7 +200,7 @@ class SqlRepository final : public IEventRepository,
   }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     write_recorded(*this);  // An event that is delivered must not be cancelled.
-    ages_.before_cancel();
+    stored_ages_.before_cancel();
     return change(narrowed(filter, transition(Command::cancel).from), Change::cancel, {reason}, limit);
   }
   std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
@@ -216,12 +218,12 @@ class SqlRepository final : public IEventRepository,
   }
   std::size_t archive(Timestamp before, std::size_t limit) override {
     return remove(Removal::archive, before, limit, [&](const RemovalScope& scope, std::size_t most) {
-      return archive_events(store_, scope.keys.value(), before, most, priority_);
+      return archive_events(store_, scope.keys.value(), before, most, maintenance_priority_);
     });
   }
   std::size_t purge(Timestamp before, std::size_t limit) override {
     return remove(Removal::purge, before, limit, [&](const RemovalScope& scope, std::size_t most) {
-      const std::size_t purged = purge_events(store_, scope, before, most, priority_);
+      const std::size_t purged = purge_events(store_, scope, before, most, maintenance_priority_);
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
       if (scope.rest && purged < most) purge_history(*this, before);
 #endif
@@ -229,12 +231,12 @@ class SqlRepository final : public IEventRepository,
     });
   }
   RollupResult rollup(std::size_t limit) override {
-    const bool is_throttled = priority_ == Priority::background;
+    const bool is_throttled = maintenance_priority_ == Priority::background;
     if (limit == 0 || (is_throttled && rollup_throttle_.is_paused_at(now()))) return {};
     // Maintenance asks every table, and an existing one has no daily counts.
     if (is_throttled && !store_.guarded("rollup", [&] { return store_.table().traits().archive; })) return {};
     times_->before_rollup();
-    const RollupResult result = roll_up(store_, limit, priority_, !rollup_has_more_);
+    const RollupResult result = roll_up(store_, limit, maintenance_priority_, !rollup_has_more_);
     rollup_has_more_ = result.more;
     if (is_throttled && !result.more) {
       const Timestamp time = now();
@@ -250,11 +252,11 @@ class SqlRepository final : public IEventRepository,
 #endif
   IWriteOnceTable* write_once_table() override { return store_.options().table ? nullptr : &write_once_table_; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
-    if (priority_ == Priority::background && most == 1 && !ages_.has_undated())
+    if (maintenance_priority_ == Priority::background && most == 1 && !stored_ages_.has_undated())
       return due_rows_.has_any(removal, before) ? 1 : 0;
-    return ages_.count_due(removal, before, most);
+    return stored_ages_.count_due(removal, before, most);
   }
-  void work_in_background() override { priority_ = Priority::background; }
+  void work_in_background() override { maintenance_priority_ = Priority::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
   bool read_counters(Stats& stats) override {
     store_.read("stats", [&] { add_counters(store_.table(), stats); });
@@ -289,13 +291,13 @@ class SqlRepository final : public IEventRepository,
       return nullptr;
   }
   std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows) override {
-    return ages_.has_undated() ? 0 : DueRows(store_, *this).sample(removal, before, rows);
+    return stored_ages_.has_undated() ? 0 : DueRows(store_, *this).sample(removal, before, rows);
   }
-  bool has_undated() override { return ages_.has_undated(); }
+  bool has_undated() override { return stored_ages_.has_undated(); }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
     try {
-      for (Finding& finding : refused_.findings()) findings.push_back(std::move(finding));
+      for (Finding& finding : refused_rows_.findings()) findings.push_back(std::move(finding));
       for (Finding& finding : zone_watch_.findings()) findings.push_back(std::move(finding));
     } catch (const StorageError&) {
       // Drift may be what makes the events unreadable, and then the drift is what has to be reported.
@@ -335,7 +337,7 @@ class SqlRepository final : public IEventRepository,
 #endif
 
  private:
-  std::vector<Event> in_units(std::vector<Event> events) {
+  std::vector<Event> with_corrected_time_units(std::vector<Event> events) {
     times_->put_in_units(events);
     return events;
   }
@@ -350,8 +352,9 @@ class SqlRepository final : public IEventRepository,
 
   std::size_t remove(Removal removal, Timestamp before, std::size_t limit, const DueRows::Remove& some) {
     if (limit == 0) return 0;
-    ages_.start_ages();
-    return priority_ == Priority::background ? due_rows_.step(removal, before, limit, some) : some({}, limit);
+    stored_ages_.start_ages();
+    return maintenance_priority_ == Priority::background ? due_rows_.step(removal, before, limit, some)
+                                                         : some({}, limit);
   }
 
   std::size_t change(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
@@ -386,7 +389,7 @@ class SqlRepository final : public IEventRepository,
   class StoreWriteOnceTable final : public SqlWriteOnceTable, public detail::IDeferredIndex {
    public:
     StoreWriteOnceTable(Store& store, StoredAges& ages, RefusedRows& refused)
-        : SqlWriteOnceTable(store), store_(store), ages_(ages), refused_(refused) {}
+        : SqlWriteOnceTable(store), store_(store), stored_ages_(ages), refused_rows_(refused) {}
     bool is_deferred() override {
       if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
       return false;
@@ -398,15 +401,15 @@ class SqlRepository final : public IEventRepository,
     std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) override {
       if (events.empty()) return {};
       const Settlement success{{events.front().id, 0, {}}, Command::succeed, std::nullopt, {}};
-      ages_.before_settling("settle", {&success, 1});
-      return refused_.complete(events,
-                               [&](std::span<const Completion> part) { return complete_events(store_, part, purge); });
+      stored_ages_.before_settling("settle", {&success, 1});
+      return refused_rows_.complete(
+          events, [&](std::span<const Completion> part) { return complete_events(store_, part, purge); });
     }
 
    private:
     Store& store_;
-    StoredAges& ages_;
-    RefusedRows& refused_;
+    StoredAges& stored_ages_;
+    RefusedRows& refused_rows_;
   };
 
   RefusedRows::Writes writes() {
@@ -426,15 +429,15 @@ class SqlRepository final : public IEventRepository,
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
-  StoredAges ages_{store_, *this};
-  RefusedRows refused_{store_, store_.options().table.has_value(), store_.options().log, writes()};
-  StoreWriteOnceTable write_once_table_{store_, ages_, refused_};
+  StoredAges stored_ages_{store_, *this};
+  RefusedRows refused_rows_{store_, store_.options().table.has_value(), store_.options().log, writes()};
+  StoreWriteOnceTable write_once_table_{store_, stored_ages_, refused_rows_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
   DueRows due_rows_{store_, *this};
   RereadThrottle rollup_throttle_;
-  Priority priority_{Priority::foreground};
+  Priority maintenance_priority_{Priority::foreground};
   bool rollup_has_more_{false};  ///< The last rollup left work, so the next continues it without another audit.
-  bool replayed_{false};
+  bool has_marked_replayed_{false};
 };
 
 }  // namespace waybill::backends

@@ -1,3 +1,6 @@
+// Implements Statements, which prepares and caches the SQL statements of one connection, and the helpers that read a
+// query's rows.
+
 #include "common/statements.hpp"
 
 #include <cstdio>

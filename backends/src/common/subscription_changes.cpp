@@ -1,3 +1,7 @@
+// Tells the subscriptions of a table about claimed, changed and removed events, within the caller's transaction. An
+// event has been "offered" once a relay has checked it against the subscriptions' filters and written its fan-out
+// record, which the tables call a mark.
+
 #include "common/subscription_changes.hpp"
 
 #include <unordered_map>
@@ -27,16 +31,18 @@ bool has_subscriptions(Statements& statements, const std::string& event_table) {
 }
 
 // The number is stored, so this must never change.
-std::int64_t changed_queue(const std::string& event_table) {
+std::int64_t changed_events_queue_number(const std::string& event_table) {
   return -static_cast<std::int64_t>(detail::fnv1a(event_table, 0) >> 1U);
 }
 
-void put_queued(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids, Timestamp since) {
-  put_rows(statements, "queue_put", "(?, ?, ?)", ids,
-           [&](Statement& row, std::int64_t id) { row.add(queue).add_id(id).add(since.time_since_epoch().count()); });
+void insert_queued_deliveries(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids,
+                              Timestamp since) {
+  insert_rows_in_batches(statements, "queue_put", "(?, ?, ?)", ids, [&](Statement& row, std::int64_t id) {
+    row.add(queue).add_id(id).add(since.time_since_epoch().count());
+  });
 }
 
-void note_claimed(Table& table, std::span<const Event> events) {
+void queue_unoffered_claimed_events(Table& table, std::span<const Event> events) {
   if (events.empty()) return;
   Statements& statements = table.rows();
   const std::string& name = table.traits().name;
@@ -52,14 +58,15 @@ void note_claimed(Table& table, std::span<const Event> events) {
             mark == marks.end() || !is_offered(mark->second, event, has_fixed_create_time(table)))
           unoffered.push_back(event.id);
     });
-    put_queued(statements, changed_queue(name), unoffered, Timestamp{});
+    insert_queued_deliveries(statements, changed_events_queue_number(name), unoffered, Timestamp{});
   });
 }
 
 void note_changed(Table& table, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
   const std::string& name = table.traits().name;
-  if_subscribed(table.rows(), name, [&] { put_queued(table.rows(), changed_queue(name), ids, Timestamp{}); });
+  if_subscribed(table.rows(), name,
+                [&] { insert_queued_deliveries(table.rows(), changed_events_queue_number(name), ids, Timestamp{}); });
 }
 
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {

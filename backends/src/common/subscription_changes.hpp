@@ -15,13 +15,13 @@ namespace waybill::backends {
 /// `event_table` is empty for biz_outbox_event.
 [[nodiscard]] bool has_subscriptions(Statements& statements, const std::string& event_table);
 /// Returns the queue number of ISubscriptionTables::kChanged for that table. No subscription has that number.
-[[nodiscard]] std::int64_t changed_queue(const std::string& event_table);
+[[nodiscard]] std::int64_t changed_events_queue_number(const std::string& event_table);
 /// Returns false for a user's table, whose create_time may be a column that the server sets at each update.
 [[nodiscard]] inline bool has_fixed_create_time(const Table& table) { return table.traits().name.empty(); }
 
 /// Adds the claimed events that have not been offered yet to the queue of changed events. The search for new events
 /// only finds pending ones, so it would miss these once they are finished.
-void note_claimed(Table& table, std::span<const Event> events);
+void queue_unoffered_claimed_events(Table& table, std::span<const Event> events);
 /// Queues the events as changed, so that their deliveries follow when they are cancelled or replaced.
 void note_changed(Table& table, std::span<const std::int64_t> ids);
 /// Erases the fan-out records of events that leave the table, as their ids may be reused. Pass Table::upkeep().
@@ -30,8 +30,8 @@ void erase_marks(Statements& statements, std::span<const std::int64_t> ids);
 /// Runs the INSERT `name` for all items. `places` are the placeholders of one row, and `add` binds them. Rows are
 /// inserted in powers of two, so that few statements serve all counts.
 template <class Item, class Add>
-void put_rows(Statements& statements, std::string_view name, std::string_view places, std::span<const Item> items,
-              Add add) {
+void insert_rows_in_batches(Statements& statements, std::string_view name, std::string_view places,
+                            std::span<const Item> items, Add add) {
   constexpr std::size_t kMostRows = 128;
   while (!items.empty()) {
     const std::size_t count = std::bit_floor(std::min(items.size(), kMostRows));
@@ -43,6 +43,7 @@ void put_rows(Statements& statements, std::string_view name, std::string_view pl
 }
 
 /// Implements ISubscriptionTables::enqueue().
-void put_queued(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids, Timestamp since);
+void insert_queued_deliveries(Statements& statements, std::int64_t queue, std::span<const std::int64_t> ids,
+                              Timestamp since);
 
 }  // namespace waybill::backends

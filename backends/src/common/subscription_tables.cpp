@@ -1,3 +1,7 @@
+// Reads and writes the tables in which an SQL store keeps its subscriptions and their deliveries. A "mark" is the
+// record that an event was checked against the subscriptions' filters, and a "walk" is a scan of ids in one direction.
+// An event is "owed" while a subscription still needs it, and maintenance must not remove it then.
+
 #include "common/subscription_tables.hpp"
 
 #include <algorithm>
@@ -13,34 +17,35 @@ namespace {
 using SubscriptionRows = ISubscriptionTables;
 
 std::int64_t micros(Timestamp time) { return time.time_since_epoch().count(); }
-Timestamp time_in(const Statement& row, int column) { return Timestamp{Duration{row.integer(column)}}; }
+Timestamp timestamp_in_column(const Statement& row, int column) { return Timestamp{Duration{row.integer(column)}}; }
 
 SubscriptionRows::Held read_held(const Statement& row) {
   return {row.integer(0),
           row.integer(1),
-          time_in(row, 2),
+          timestamp_in_column(row, 2),
           row.integer(3) != 0,
           static_cast<std::int32_t>(row.integer(4)),
           std::string(row.text(5)),
-          time_in(row, 6),
-          time_in(row, 7)};
+          timestamp_in_column(row, 6),
+          timestamp_in_column(row, 7)};
 }
 
-Statement& for_walk(Statements& statements, std::string_view name, const SubscriptionRows::Walk& walk) {
+Statement& statement_for_walk(Statements& statements, std::string_view name, const SubscriptionRows::Walk& walk) {
   return statements.get(statements.text(name), nullptr,
                         {{"onwards", walk.backwards ? "<=" : ">="}, {"direction", walk.backwards ? "DESC" : "ASC"}},
                         walk.backwards ? 1 : 0);
 }
 
 template <class Key>
-Statement& walk_of(Statements& statements, std::string_view name, const Key& key, const SubscriptionRows::Walk& walk) {
-  return add_walk(for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
+Statement& bound_walk_statement(Statements& statements, std::string_view name, const Key& key,
+                                const SubscriptionRows::Walk& walk) {
+  return bind_walk_parameters(statement_for_walk(statements, name, walk).add(key), walk, has_signed_ids(statements));
 }
 
 /// Runs the query `name` with `key` and the ids, a part of them at a time, and returns `read` of every row.
 template <class Key, class Read>
-auto read_among(Statements& statements, std::string_view name, const Key& key, SubscriptionRows::IdList ids,
-                Read read) {
+auto read_rows_with_ids(Statements& statements, std::string_view name, const Key& key, SubscriptionRows::IdList ids,
+                        Read read) {
   std::vector<std::invoke_result_t<Read, const Statement&>> found;
   in_parts(ids, [&](auto part) {
     Statement& query = statements.named_list(name, part.size());
@@ -60,7 +65,7 @@ std::vector<Row> in_order(const Statements& statements, std::vector<Row> rows) {
 SubscriptionRows::BySubscription<Timestamp> times_of(Statement& query) {
   SubscriptionRows::BySubscription<Timestamp> times;
   for (const Query row(query); row->next();)
-    if (!row->is_null(1)) times.emplace_back(row->integer(0), time_in(*row, 1));
+    if (!row->is_null(1)) times.emplace_back(row->integer(0), timestamp_in_column(*row, 1));
   return times;
 }
 
@@ -73,7 +78,8 @@ std::string history_table(SubscriptionRows::Id subscription) { return "'" + std:
 constexpr std::string_view kOwnId = "biz_outbox_event.id";
 
 // render_sql() can't be used, as `event_id` may hold an adopted table's placeholders. `table` has no quote.
-std::string unowed_in(Statements& statements, const std::string& table, std::string_view event_id) {
+std::string not_needed_by_subscriptions_sql(Statements& statements, const std::string& table,
+                                            std::string_view event_id) {
   if (!has_subscriptions(statements, table)) return {};
   // The statements about a user's table leave out the rows that are marked as deleted.
   const char* deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
@@ -83,7 +89,7 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
   condition.append(" AND ").append(statements.text(has_index ? "unqueued_by_index" : "unqueued"));
   return replaced(condition, {{"event_id", std::string(event_id)},
                               {"event_table", "'" + table + "'"},
-                              {"changed_queue", std::to_string(changed_queue(table))},
+                              {"changed_queue", std::to_string(changed_events_queue_number(table))},
                               {"event_deleted", deleted}});
 }
 
@@ -92,7 +98,7 @@ std::string unowed_in(Statements& statements, const std::string& table, std::str
 // On a server, the note's row is the lock. In a cluster, the write makes one of two transactions start again.
 void lock_subscriptions(Table& table) { table.rows().add_note(note_name(table, kSubscriptionsNote), ""); }
 
-Statement& add_walk(Statement& statement, const SubscriptionRows::Walk& walk, bool with_sign) {
+Statement& bind_walk_parameters(Statement& statement, const SubscriptionRows::Walk& walk, bool with_sign) {
   const std::uint64_t lowest = with_sign ? std::uint64_t{1} << 63U : 0;
   const std::uint64_t begin = walk.backwards ? lowest - 1 : lowest;
   const std::uint64_t step = walk.backwards ? ~std::uint64_t{0} : 1;
@@ -104,10 +110,12 @@ Statement& add_walk(Statement& statement, const SubscriptionRows::Walk& walk, bo
 bool has_signed_ids(const Statements& statements) { return statements.driver().id_before(-1, 0); }
 
 std::string unowed(Table& table, std::string_view event_id) {
-  return unowed_in(table.rows(), table.traits().name, event_id);
+  return not_needed_by_subscriptions_sql(table.rows(), table.traits().name, event_id);
 }
 
-std::string unowed(Statements& statements) { return unowed_in(statements, statements.texts().scope, kOwnId); }
+std::string unowed(Statements& statements) {
+  return not_needed_by_subscriptions_sql(statements, statements.texts().scope, kOwnId);
+}
 
 std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids) {
   const std::string condition = ids.empty() ? std::string{} : unowed(table);
@@ -140,41 +148,41 @@ void purge_history(IEventRepository& store, Timestamp before) {
 }
 #endif
 
-SubscriptionRows::Id SqlSubscriptionTables::queue_of(Id subscription) {
-  return subscription == kChanged ? changed_queue(event_table()) : subscription;
+SubscriptionRows::Id SqlSubscriptionTables::queue_number_of(Id subscription) {
+  return subscription == kChanged ? changed_events_queue_number(event_table()) : subscription;
 }
 
-bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed_create_time(open_.table()); }
+bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed_create_time(open_store_.table()); }
 
 bool SqlSubscriptionTables::discover(bool waits) {
-  if (open_.guarded("subscriptions", [&] { return open_.table().traits().other_writers; })) return false;
-  return open_.write("subscriptions", [&] { return open_.table().discover(waits); });
+  if (open_store_.guarded("subscriptions", [&] { return open_store_.table().traits().other_writers; })) return false;
+  return open_store_.write("subscriptions", [&] { return open_store_.table().discover(waits); });
 }
 
 void SqlSubscriptionTables::write(const Task& task) {
-  open_.write("subscriptions", [&] {
-    lock_subscriptions(open_.table());
+  open_store_.write("subscriptions", [&] {
+    lock_subscriptions(open_store_.table());
     task();
   });
 }
 
 std::string SqlSubscriptionTables::head() {
-  return open_.rows().note(note_name(open_.table(), kSubscriptionsNote)).value_or("");
+  return open_store_.rows().note(note_name(open_store_.table(), kSubscriptionsNote)).value_or("");
 }
 
 void SqlSubscriptionTables::set_head(const std::string& head) {
-  open_.rows().set_note(note_name(open_.table(), kSubscriptionsNote), head);
+  open_store_.rows().set_note(note_name(open_store_.table(), kSubscriptionsNote), head);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::event_ids(const Walk& walk) {
-  Statements& view = open_.table().view(View::listed);
-  return integers(
-      add_walk(for_walk(view, "event_ids", walk), walk, has_signed_ids(view) || open_.table().traits().signed_ids));
+  Statements& view = open_store_.table().view(View::listed);
+  return integers(bind_walk_parameters(statement_for_walk(view, "event_ids", walk), walk,
+                                       has_signed_ids(view) || open_store_.table().traits().signed_ids));
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::unmarked(Id first, Id last, std::size_t limit) {
-  Statement& query = open_.table().view(View::listed).named("unmarked_ids");
-  for (const Id end : {first, last}) open_.table().add_key(query, end);
+  Statement& query = open_store_.table().view(View::listed).named("unmarked_ids");
+  for (const Id end : {first, last}) open_store_.table().add_key(query, end);
   return integers(query.add(event_table(), limit));
 }
 
@@ -218,57 +226,59 @@ SubscriptionRows::Counts SqlSubscriptionTables::count(Id subscription) {
 
 std::vector<SubscriptionRows::Mark> SqlSubscriptionTables::marks(IdList events) {
   const auto read_mark = [](const Statement& row) { return Mark{row.integer(0), std::string(row.text(1))}; };
-  return read_among(open_.rows(), "marks_among", event_table(), events, read_mark);
+  return read_rows_with_ids(open_store_.rows(), "marks_among", event_table(), events, read_mark);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::marked(const Walk& walk) {
-  return integers(walk_of(open_.rows(), "marks_walk", event_table(), walk));
+  return integers(bound_walk_statement(open_store_.rows(), "marks_walk", event_table(), walk));
 }
 
 void SqlSubscriptionTables::put_marks(std::span<const Mark> marks) {
-  put_rows(open_.rows(), "marks_put", "(?, ?, ?)", marks,
-           [&](Statement& row, const Mark& mark) { row.add(event_table()).add_id(mark.event).add(mark.takers); });
-}
-
-void SqlSubscriptionTables::erase_marks(IdList events) {
-  open_.rows().run_for(open_.rows().text("marks_erase"), events, event_table());
-}
-
-std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscription, const Walk& walk) {
-  return rows_of(walk_of(open_.rows(), "queue_walk", queue_of(subscription), walk), [](const Statement& row) {
-    return Queued{row.integer(0), time_in(row, 1)};
+  insert_rows_in_batches(open_store_.rows(), "marks_put", "(?, ?, ?)", marks, [&](Statement& row, const Mark& mark) {
+    row.add(event_table()).add_id(mark.event).add(mark.takers);
   });
 }
 
+void SqlSubscriptionTables::erase_marks(IdList events) {
+  open_store_.rows().run_for(open_store_.rows().text("marks_erase"), events, event_table());
+}
+
+std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscription, const Walk& walk) {
+  return rows_of(bound_walk_statement(open_store_.rows(), "queue_walk", queue_number_of(subscription), walk),
+                 [](const Statement& row) {
+                   return Queued{row.integer(0), timestamp_in_column(row, 1)};
+                 });
+}
+
 SubscriptionRows::Ids SqlSubscriptionTables::queued_among(Id subscription, IdList events) {
-  return read_among(open_.rows(), "queue_among", queue_of(subscription), events, read_id);
+  return read_rows_with_ids(open_store_.rows(), "queue_among", queue_number_of(subscription), events, read_id);
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::queued_before(Id subscription, Timestamp time, std::size_t limit) {
   Ids events = integers(named("queue_before").add(subscription, micros(time), limit));
-  std::sort(events.begin(), events.end(), open_.rows().driver().id_before);
+  std::sort(events.begin(), events.end(), open_store_.rows().driver().id_before);
   return events;
 }
 
 void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp now) {
-  put_queued(open_.rows(), queue_of(subscription), events, now);
+  insert_queued_deliveries(open_store_.rows(), queue_number_of(subscription), events, now);
 }
 
 void SqlSubscriptionTables::dequeue(Id subscription, IdList events) {
-  open_.rows().run_for(open_.rows().text("queue_erase"), events, queue_of(subscription));
+  open_store_.rows().run_for(open_store_.rows().text("queue_erase"), events, queue_number_of(subscription));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription, const Walk& walk) {
-  return rows_of(walk_of(open_.rows(), "held_walk", subscription, walk), read_held);
+  return rows_of(bound_walk_statement(open_store_.rows(), "held_walk", subscription, walk), read_held);
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_among(Id subscription, IdList events) {
-  return read_among(open_.rows(), "held_among", subscription, events, read_held);
+  return read_rows_with_ids(open_store_.rows(), "held_among", subscription, events, read_held);
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_before(Id subscription, Timestamp time,
                                                                        std::size_t limit) {
-  return in_order(open_.rows(), rows_of(named("held_before").add(subscription, micros(time), limit), read_held));
+  return in_order(open_store_.rows(), rows_of(named("held_before").add(subscription, micros(time), limit), read_held));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_by_time(Id subscription, Timestamp until,
@@ -284,24 +294,25 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscripti
   if (dead == DeadHead::skip) return rows;
   for (const Query row(named("held_of").add(subscription, aggregate, 1, limit)); row->next();)
     rows.push_back(read_held(*row));
-  rows = in_order(open_.rows(), std::move(rows));
+  rows = in_order(open_store_.rows(), std::move(rows));
   rows.resize(std::min(rows.size(), limit));
   return rows;
 }
 
 SubscriptionRows::Ids SqlSubscriptionTables::held_aggregates(Id subscription, IdList aggregates) {
-  return read_among(open_.rows(), "held_aggregates", subscription, aggregates, read_id);
+  return read_rows_with_ids(open_store_.rows(), "held_aggregates", subscription, aggregates, read_id);
 }
 
 void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows) {
-  put_rows(open_.rows(), "held_put", "(?, ?, ?, ?, ?, ?, ?, ?, ?)", rows, [&](Statement& row, const Held& one) {
-    row.add(subscription).add_id(one.event).add(one.aggregate, micros(one.due), one.dead, one.attempts, one.reason);
-    row.add(micros(one.queued), micros(one.changed));
-  });
+  insert_rows_in_batches(
+      open_store_.rows(), "held_put", "(?, ?, ?, ?, ?, ?, ?, ?, ?)", rows, [&](Statement& row, const Held& one) {
+        row.add(subscription).add_id(one.event).add(one.aggregate, micros(one.due), one.dead, one.attempts, one.reason);
+        row.add(micros(one.queued), micros(one.changed));
+      });
 }
 
 void SqlSubscriptionTables::erase_held(Id subscription, IdList events) {
-  open_.rows().run_for(open_.rows().text("held_erase"), events, subscription);
+  open_store_.rows().run_for(open_store_.rows().text("held_erase"), events, subscription);
 }
 
 void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
@@ -314,24 +325,26 @@ std::size_t SqlSubscriptionTables::restart_held(Id subscription, Timestamp ahead
 
 std::vector<SubscriptionRows::HistoryPage> SqlSubscriptionTables::history_pages(Id subscription, IdList numbers) {
   const auto read_page = [](const Statement& row) { return HistoryPage{row.integer(0), std::string(row.text(1))}; };
-  return read_among(open_.rows(), "marks_among", history_table(subscription), numbers, read_page);
+  return read_rows_with_ids(open_store_.rows(), "marks_among", history_table(subscription), numbers, read_page);
 }
 
 void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const HistoryPage> pages) {
   const std::string table = history_table(subscription);
-  put_rows(open_.rows(), "marks_put", "(?, ?, ?)", pages,
-           [&](Statement& row, const HistoryPage& page) { row.add(table).add_id(page.number).add(page.text); });
+  insert_rows_in_batches(
+      open_store_.rows(), "marks_put", "(?, ?, ?)", pages,
+      [&](Statement& row, const HistoryPage& page) { row.add(table).add_id(page.number).add(page.text); });
 }
 
 void SqlSubscriptionTables::erase_history_pages(Id subscription, IdList numbers) {
-  open_.rows().run_for(open_.rows().text("marks_erase"), numbers, history_table(subscription));
+  open_store_.rows().run_for(open_store_.rows().text("marks_erase"), numbers, history_table(subscription));
 }
 
 auto SqlSubscriptionTables::states(IdList subscriptions) -> BySubscription<std::string> {
   if (!is_on_server()) return SubscriptionRows::states(subscriptions);
   BySubscription<std::string> found;
   in_parts(subscriptions, [&](auto part) {
-    for (const Query row(open_.rows().named_list("subscription_states", part.size()).add_list(part)); row->next();)
+    for (const Query row(open_store_.rows().named_list("subscription_states", part.size()).add_list(part));
+         row->next();)
       found.emplace_back(row->integer(0), row->text(1));
   });
   return found;
@@ -345,14 +358,14 @@ void SqlSubscriptionTables::set_states(const BySubscription<std::string>& states
   const auto text = [](const auto& one) { return std::string_view(one.second); };
   for (std::size_t first = 0; first < states.size(); first += kAtOnce) {
     const auto part = std::span(states).subspan(first, std::min(kAtOnce, states.size() - first));
-    Statement& update = open_.rows().named_list("subscription_set_states", part.size());
+    Statement& update = open_store_.rows().named_list("subscription_set_states", part.size());
     update.add_list(part, id).add_list(part, text).add_list(part, id).run();
   }
 }
 
 auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) -> std::vector<Front> {
   if (!is_on_server()) return SubscriptionRows::fronts(limits);
-  Statements& statements = open_.rows();
+  Statements& statements = open_store_.rows();
   std::vector<Front> found(limits.size());
   query_each(
       statements, "queue_front", limits.size(),
@@ -360,7 +373,7 @@ auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) ->
         query.add(limits[at].first, is_padding ? 0 : limits[at].second);
       },
       [&](const Statement& row, std::size_t at) {
-        found[at].queued.push_back({row.integer(1), time_in(row, 2)});
+        found[at].queued.push_back({row.integer(1), timestamp_in_column(row, 2)});
       });
   std::map<Id, Timestamp> dues;
   in_parts(limits, [&](auto part) {
@@ -375,9 +388,10 @@ auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) ->
 }
 
 void SqlSubscriptionTables::enqueue_all(const BySubscription<Queued>& deliveries) {
-  put_rows(open_.rows(), "queue_put", "(?, ?, ?)", std::span(deliveries), [](Statement& row, const auto& one) {
-    row.add(one.first).add_id(one.second.event).add(micros(one.second.since));
-  });
+  insert_rows_in_batches(open_store_.rows(), "queue_put", "(?, ?, ?)", std::span(deliveries),
+                         [](Statement& row, const auto& one) {
+                           row.add(one.first).add_id(one.second.event).add(micros(one.second.since));
+                         });
 }
 
 void SqlSubscriptionTables::dequeue_all(const BySubscription<Id>& deliveries) {
@@ -385,7 +399,7 @@ void SqlSubscriptionTables::dequeue_all(const BySubscription<Id>& deliveries) {
   // MariaDB turns a list of a thousand values into a subquery, and for a list of one row MySQL may use no index. Either
   // would read and lock the whole table.
   constexpr std::size_t kAtOnce = 256;
-  Statements& statements = open_.rows();
+  Statements& statements = open_store_.rows();
   for (std::size_t first = 0; first < deliveries.size(); first += kAtOnce) {
     const std::size_t count = std::min(kAtOnce, deliveries.size() - first);
     const std::size_t padded = std::max<std::size_t>(std::bit_ceil(count), 2);
@@ -404,7 +418,7 @@ auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
     Counts& counts = all[row->integer(0)];
     const bool dead = row->integer(1) != 0;
     (dead ? counts.dead : row->integer(2) != 0 ? counts.retrying : counts.waiting) += row->count(3);
-    if (!dead) counts.oldest = std::min(time_in(*row, 4), counts.oldest.value_or(Timestamp::max()));
+    if (!dead) counts.oldest = std::min(timestamp_in_column(*row, 4), counts.oldest.value_or(Timestamp::max()));
   }
   return {all.begin(), all.end()};
 }
@@ -421,7 +435,7 @@ auto SqlSubscriptionTables::history_pages_between(IdList subscriptions, Id first
   for (const Id id : subscriptions) tables.emplace_back(by_table.emplace(history_table(id), id).first->first);
   BySubscription<HistoryPage> found;
   in_parts(tables, [&](auto part) {
-    Statement& query = open_.rows().named_list("marks_between", part.size());
+    Statement& query = open_store_.rows().named_list("marks_between", part.size());
     for (const Query row(query.add_list(part).add_id(first).add_id(last)); row->next();)
       if (const auto table = by_table.find(row->text(0)); table != by_table.end())
         found.emplace_back(table->second, HistoryPage{row->integer(1), std::string(row->text(2))});

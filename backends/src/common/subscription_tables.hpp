@@ -28,7 +28,7 @@ void lock_subscriptions(Table& table);
 void purge_history(IEventRepository& store, Timestamp before);
 
 /// Binds the parameters of `id >= ? … LIMIT ?`, or of `id <= ?` for a walk backwards.
-Statement& add_walk(Statement& statement, const ISubscriptionTables::Walk& walk, bool with_sign);
+Statement& bind_walk_parameters(Statement& statement, const ISubscriptionTables::Walk& walk, bool with_sign);
 [[nodiscard]] bool has_signed_ids(const Statements& statements);
 
 /// Runs the query `name` once for each of `count` items, on a server many of them in one statement. `add(statement,
@@ -50,16 +50,16 @@ void query_each(Statements& statements, std::string_view name, std::size_t count
 /// adds the methods that depend on the database: creating the tables, waiting and listing events.
 class SqlSubscriptionTables : public ISubscriptionTables {
  public:
-  explicit SqlSubscriptionTables(OpenStore& store) : open_(store) {}
+  explicit SqlSubscriptionTables(OpenStore& store) : open_store_(store) {}
 
-  void read(const Task& task) final { open_.read("subscriptions", std::cref(task)); }
+  void read(const Task& task) final { open_store_.read("subscriptions", std::cref(task)); }
   void write(const Task& task) final;
   bool discover(bool waits) final;
   std::string head() final;
   void set_head(const std::string& head) final;
   Ids event_ids(const Walk& walk) final;
   Ids unmarked(Id first, Id last, std::size_t limit) final;
-  bool is_before(Id a, Id b) final { return open_.rows().driver().id_before(a, b); }
+  bool is_before(Id a, Id b) final { return open_store_.rows().driver().id_before(a, b); }
   bool has_fixed_create_time() final;
   Ids unoffered(std::optional<PendingPlace>& place, std::size_t limit) final;
   Ids unoffered_before(std::span<const Event* const> events, std::size_t limit) final;
@@ -104,13 +104,13 @@ class SqlSubscriptionTables : public ISubscriptionTables {
 
  private:
   /// On SQLite a statement takes no round trip, so one for each subscription is the quickest way.
-  [[nodiscard]] bool is_on_server() { return open_.rows().driver().list_places; }
-  [[nodiscard]] const std::string& event_table() { return open_.table().traits().name; }
-  [[nodiscard]] Statement& named(std::string_view name) { return open_.rows().named(name); }
+  [[nodiscard]] bool is_on_server() { return open_store_.rows().driver().list_places; }
+  [[nodiscard]] const std::string& event_table() { return open_store_.table().traits().name; }
+  [[nodiscard]] Statement& named(std::string_view name) { return open_store_.rows().named(name); }
   /// Returns the number under which the queue table stores that subscription's queue.
-  [[nodiscard]] Id queue_of(Id subscription);
+  [[nodiscard]] Id queue_number_of(Id subscription);
 
-  OpenStore& open_;
+  OpenStore& open_store_;
 };
 
 }  // namespace waybill::backends

@@ -38,7 +38,7 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
   query.add(table.traits().name);
   if (place.due) query.add(*place.due);
   Event event;
-  return rows_of(add_walk(query, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)),
+  return rows_of(bind_walk_parameters(query, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)),
                  [&](const Statement& row) { return pending_row(table, row, 0, event); });
 }
 
@@ -57,7 +57,8 @@ class PredecessorScan {
   void bind(Table& table, Statement& query, bool is_padding) const {
     const Event& start = *starts_.front();
     query.add(table.traits().name, start.aggregate_type, start.aggregate_id);
-    add_walk(query, {is_padding ? 0 : page_size_, after_.value_or(start.id), true}, has_signed_ids(table.rows()));
+    bind_walk_parameters(query, {is_padding ? 0 : page_size_, after_.value_or(start.id), true},
+                         has_signed_ids(table.rows()));
   }
   void read(const PendingRow& row) { page_.push_back(row); }
 
@@ -96,7 +97,7 @@ class PredecessorScan {
 }  // namespace
 
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<PendingPlace>& place, std::size_t limit) {
-  Table& table = open_.table();
+  Table& table = open_store_.table();
   // The unmarked rows may not be in rows() yet. But only rows() reveals a row that reuses an id and its mark.
   Ids ids = place ? Ids{} : table.unmarked_rows().value_or(Ids{});
   const PendingPlace from = std::exchange(place, std::nullopt).value_or(PendingPlace{});
@@ -113,7 +114,7 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<Pendin
 
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<const Event* const> events,
                                                                    std::size_t limit) {
-  Table& table = open_.table();
+  Table& table = open_store_.table();
   if (std::optional<Ids> unmarked = table.unmarked_rows()) return std::move(*unmarked);
   // A dialect that has this query creates the index when order is first needed.
   if (!table.rows().driver().text("order_index").empty()) named("order_index").run();

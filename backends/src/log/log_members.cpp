@@ -25,8 +25,8 @@ constexpr Duration kReviewEvery = std::chrono::seconds{5};
 constexpr Duration kReviewPausePerTable = std::chrono::milliseconds{500};
 
 /// Returns the key as a number if it is a single whole number, and otherwise nullopt.
-std::optional<std::uint64_t> number_in(std::string_view key_words) {
-  return detail::parse_number<std::uint64_t>(key_words.substr(1));
+std::optional<std::uint64_t> number_in(std::string_view key_as_words) {
+  return detail::parse_number<std::uint64_t>(key_as_words.substr(1));
 }
 
 std::string suspension_message(const std::string& name, SuspensionReason reason) {
@@ -123,11 +123,11 @@ void LogReader::verify_unseen_tables() {
 }
 
 // Returns whether a logged row of this table is to be passed on. The first row of an unverified table decides that.
-bool LogReader::takes_rows_of(LogTable& table, std::span<const Value> values) {
+bool LogReader::should_emit_row(LogTable& table, std::span<const Value> values) {
   if (position_.unverified.empty() && position_.suspended.empty()) return true;
   const std::string name = table.name();
   if (!position_.unverified.contains(name)) return !position_.suspended.contains(name);
-  if (!verify_or_suspend(name, sample_of(table, values, table.row_of(values, committed_, {})))) return false;
+  if (!verify_or_suspend(name, sample_of(table, values, table.row_of(values, commit_time_, {})))) return false;
   position_.unverified.erase(name);
   return true;
 }
@@ -154,15 +154,16 @@ SuspensionReason LogReader::find_suspension_reason(const std::string& name, cons
   // If the table has been dropped, `table` describes another table of the pattern, whose first row says nothing here.
   const std::optional<RowSample> first = tables_.has(name) ? first_row(*table) : std::nullopt;
   for (const std::optional<RowSample>& sample : {logged, first})
-    if (sample && (is_copy(*sample, name) || was_moved(*sample, name))) return SuspensionReason::copied;
+    if (sample && (is_row_in_other_followed_table(*sample, name) || was_row_moved_from_member(*sample, name)))
+      return SuspensionReason::copied;
   const std::optional<Timestamp> created = logged ? logged->created : first ? first->created : std::nullopt;
-  const Timestamp arrived = logged ? committed_ : time_of(unverified->second);
+  const Timestamp arrived = logged ? commit_time_ : time_of(unverified->second);
   const bool is_old =
       created && *created < arrived - kMaxCreateToCommit && table->time_zone_warning(*created, arrived).empty();
   return is_old ? SuspensionReason::old : SuspensionReason::none;
 }
 
-bool LogReader::is_copy(const RowSample& sample, const std::string& name) {
+bool LogReader::is_row_in_other_followed_table(const RowSample& sample, const std::string& name) {
   return std::ranges::any_of(tables_.matching(), [&](const std::string& other) {
     // An unverified table does not count as the original, because it may itself be the copy of this table.
     const bool is_member =
@@ -187,10 +188,11 @@ void LogReader::note_first_row(const std::string& name, const RowSample& row) {
     record = record.empty() ? now : now + ',' + record.substr(0, record.find(','));
 }
 
-// is_copy() can't find rows that were moved, because the member no longer has them. But a job that archives rows takes
-// the oldest first. So the new table has what used to be the member's first row, or a key between that row and the
-// member's current first row. A move of any other rows can be recognised only by their create_time.
-bool LogReader::was_moved(const RowSample& sample, const std::string& name) {
+// is_row_in_other_followed_table() can't find rows that were moved, because the member no longer has them. But a job
+// that archives rows takes the oldest first. So the new table has what used to be the member's first row, or a key
+// between that row and the member's current first row. A move of any other rows can be recognised only by their
+// create_time.
+bool LogReader::was_row_moved_from_member(const RowSample& sample, const std::string& name) {
   const std::optional<std::uint64_t> key = number_in(sample.key);
   for (const auto& [member, record] : position_.first_rows) {
     if (member == name) continue;
@@ -209,9 +211,10 @@ bool LogReader::was_moved(const RowSample& sample, const std::string& name) {
 // only when the reader has caught up, so that rows which were moved earlier have been compared with the former first
 // rows.
 void LogReader::review_tables(bool is_behind) {
-  if ((tables_.pattern().empty() && position_.suspended.empty()) || steady_time() < review_at_) return;
+  if ((tables_.pattern().empty() && position_.suspended.empty()) || steady_time() < next_table_review_at_) return;
   const std::vector<std::string> present = tables_.matching();
-  review_at_ = steady_time() + std::max(kReviewEvery, kReviewPausePerTable * static_cast<int>(present.size()));
+  next_table_review_at_ =
+      steady_time() + std::max(kReviewEvery, kReviewPausePerTable * static_cast<int>(present.size()));
   const auto is_there = [&](const std::string& name) { return std::ranges::binary_search(present, name); };
   suspension_message_.clear();
   for (const auto& [name, unused] : std::map(position_.suspended)) {

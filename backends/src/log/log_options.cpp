@@ -1,3 +1,6 @@
+// Parses the options in the URL of a source that follows a database's log (the WAL or the binlog), and opens the source
+// that a URL names.
+
 #include "log/log_options.hpp"
 
 #include <algorithm>

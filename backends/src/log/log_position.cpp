@@ -1,3 +1,6 @@
+// Writes and parses LogPosition, which is everything that a reader of a database's log needs to continue where another
+// stopped. It is stored as lines of text, so the names of those lines must never change.
+
 #include "log/log_position.hpp"
 
 #include "common/text_lists.hpp"

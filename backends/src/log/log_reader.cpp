@@ -1,3 +1,7 @@
+// Implements LogReader, the part of reading a database's log that is the same for PostgreSQL and MySQL. It chooses the
+// position at which to continue, turns inserted rows into batches of events, and keeps a copy of the position (the
+// "record") with the followed database.
+
 #include "log/log_reader.hpp"
 
 #include <utility>
@@ -34,7 +38,7 @@ LogReader::LogReader(std::shared_ptr<remote::Connection> connection, LogOptions 
                      Server server)
     : connection_(std::move(connection)),
       options_(std::move(options)),
-      keeper_(keeper),
+      position_keeper_(keeper),
       tables_(connection_->statements(), options_, server.table),
       record_(*connection_, options_, server.record) {}
 
@@ -63,7 +67,7 @@ void LogReader::start(const std::string& position) {
   const bool is_first = position_.at.empty();
   std::map<std::string, std::uint64_t> bases;
   if (feed_.seek.empty() ? is_first && !position_.reads_existing : feed_.seek != "table")
-    for (const std::string& name : tables_.names()) bases[name] = floor_now(name);
+    for (const std::string& name : tables_.names()) bases[name] = current_floor_of(name);
   locate();
   if (!tables_.pattern().empty() && position_.listed == Timestamp{})  // An earlier release has not recorded it.
     position_.listed = is_first ? server_now() : std::max(position_.committed, time_of(1));
@@ -76,41 +80,41 @@ void LogReader::start(const std::string& position) {
 
 void LogReader::choose_position(const std::string& given) {
   position_ = LogPosition::parse(given);
-  recorded_ = record_.read();
-  if (!recorded_) {
+  recorded_position_ = record_.read();
+  if (!recorded_position_) {
     if (!given.empty()) return;
     position_.reads_existing = options_.reads_existing;
     return require_no_earlier_slot();
   }
   // A store in memory has delivered all events before its record, so any other store may take its place.
-  const bool is_unnamed = keeper_ == PositionKeeper::caller && feed_.store.empty();
-  const bool is_others = !is_unnamed && recorded_->store != feed_.store;
-  if (is_others && !recorded_->store.empty() && !feed_.adopts)
-    throw StorageError(ErrorCode::schema,
-                       "slot " + options_.slot +
-                           detail::feeds_another_store({.store = recorded_->store, .file = recorded_->store_file}));
-  const bool is_newer =
-      recorded_->reader != feed_.reader && recorded_->turn >= std::max<std::uint64_t>(position_.turn, 1);
-  is_from_record_ = given.empty() || (is_newer && (is_others || keeper_ == PositionKeeper::log));
-  if (is_from_record_) position_ = *recorded_;
+  const bool is_unnamed = position_keeper_ == PositionKeeper::caller && feed_.store.empty();
+  const bool is_others = !is_unnamed && recorded_position_->store != feed_.store;
+  if (is_others && !recorded_position_->store.empty() && !feed_.adopts)
+    throw StorageError(ErrorCode::schema, "slot " + options_.slot +
+                                              detail::feeds_another_store({.store = recorded_position_->store,
+                                                                           .file = recorded_position_->store_file}));
+  const bool is_newer = recorded_position_->reader != feed_.reader &&
+                        recorded_position_->turn >= std::max<std::uint64_t>(position_.turn, 1);
+  is_from_record_ = given.empty() || (is_newer && (is_others || position_keeper_ == PositionKeeper::log));
+  if (is_from_record_) position_ = *recorded_position_;
   if (is_from_record_ && !position_.store.empty() && position_.at.empty() && is_others)
     report_loss("the store that was fed before has not recorded what it had delivered");
 }
 
 std::string LogReader::register_reader(std::string refusal) {
   const auto is_mine = [&](const LogPosition& one) { return one.reader == feed_.reader && one.store == feed_.store; };
-  const bool is_registered = recorded_ && is_mine(*recorded_);
-  if (!is_mine(position_) || (recorded_ && !is_registered))
-    position_.turn = std::max(position_.turn, recorded_ ? recorded_->turn : 0) + 1;
+  const bool is_registered = recorded_position_ && is_mine(*recorded_position_);
+  if (!is_mine(position_) || (recorded_position_ && !is_registered))
+    position_.turn = std::max(position_.turn, recorded_position_ ? recorded_position_->turn : 0) + 1;
   position_.reader = feed_.reader;
   position_.store = feed_.store;
   position_.store_file = feed_.file;
   position_.written = {};
   position_.is_complete = false;
   position_.released.clear();
-  if (keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
+  if (position_keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
   // A new record has no place in the log yet. It only tells the next reader whether to begin with the table's rows.
-  LogPosition record = recorded_.value_or(
+  LogPosition record = recorded_position_.value_or(
       LogPosition{.reads_existing = position_.at.empty() ? position_.reads_existing : options_.reads_existing,
                   .table = position_.table});
   record.reader = feed_.reader;
@@ -118,19 +122,21 @@ std::string LogReader::register_reader(std::string refusal) {
   record.store = feed_.store;
   record.store_file = feed_.file;
   record.is_complete = false;
-  if (refusal.empty() && !(is_registered && recorded_->turn == position_.turn)) refusal = record_.write(record);
+  if (refusal.empty() && !(is_registered && recorded_position_->turn == position_.turn))
+    refusal = record_.write(record);
   keeps_record_ = refusal.empty();
-  if (keeps_record_) recorded_ = std::move(record);
-  if (!keeps_record_ && feed_.adopts && recorded_ && recorded_->store != feed_.store) refuse_without_record(refusal);
+  if (keeps_record_) recorded_position_ = std::move(record);
+  if (!keeps_record_ && feed_.adopts && recorded_position_ && recorded_position_->store != feed_.store)
+    refuse_without_record(refusal);
   return refusal;
 }
 
 void LogReader::write_position_record(LogPosition position) {
   if (!keeps_record_) return;
-  if (position.released.empty() && recorded_) position.released = recorded_->released;
+  if (position.released.empty() && recorded_position_) position.released = recorded_position_->released;
   const std::string refusal = record_.write(position);
-  if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
-  if (refusal.empty()) recorded_ = std::move(position);
+  if (!refusal.empty() && position_keeper_ == PositionKeeper::log) refuse_without_record(refusal);
+  if (refusal.empty()) recorded_position_ = std::move(position);
 }
 
 void LogReader::refuse_without_record(const std::string& why) const {
@@ -140,13 +146,13 @@ void LogReader::refuse_without_record(const std::string& why) const {
                                             "DELETE on that table, or name a file with position_file=");
 }
 
-bool LogReader::is_same_database() const { return feed_.adopts || (recorded_ && record_.is_in_database()); }
+bool LogReader::is_same_database() const { return feed_.adopts || (recorded_position_ && record_.is_in_database()); }
 
 // A position of an earlier turn is ignored, because it would undo the progress of the reader that came after it.
 void LogReader::confirm(const std::string& position) {
   const LogPosition safe = LogPosition::parse(position);
   if (safe.turn != position_.turn) return;
-  if (keeper_ == PositionKeeper::log && !has_signed_off_) write_position_record(safe);
+  if (position_keeper_ == PositionKeeper::log && !has_signed_off_) write_position_record(safe);
   release(safe);
 }
 
@@ -158,13 +164,13 @@ void LogReader::note_delivered(const std::string& position) {
 // The record's write is itself in the log, and pg_upgrade refuses a slot with unread changes, so the reader reads past
 // it. The first write also makes the server flush its log. The second write saves the place that was reached.
 std::string LogReader::sign_off(const std::string& position, const std::string& delivered) {
-  if (LogPosition::parse(position).turn != position_.turn || !recorded_) return position;
-  bool reads_on = position == returned_ && is_streaming_ && !table_read_;
+  if (LogPosition::parse(position).turn != position_.turn || !recorded_position_) return position;
+  bool reads_on = position == last_returned_position_ && is_streaming_ && !table_read_;
   if (reads_on) check_server();
   std::string last = position;
   for (int round = 0; round < 2 && (round == 0 || reads_on); ++round) {
     LogPosition record = LogPosition::parse(position == delivered ? last : delivered);
-    if (record.turn != position_.turn) record = *recorded_;
+    if (record.turn != position_.turn) record = *recorded_position_;
     record.reader.clear();
     record.is_complete = position == delivered;
     write_position_record(std::move(record));
@@ -208,14 +214,14 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
   batch_.has_caught_up = update_position() && !table_read_ && is_streaming_;
   if (table_read_) position_.after = table_read_->place();
   if (batch_.has_caught_up) {
-    read_from_table_ = {};
+    table_read_fingerprints_ = {};
     position_.table = tables_.label();
   }
   batch_.lag = measure_lag();
   if (batch_.has_caught_up) review_tables(batch_.lag->is_behind);
   batch_.trouble = trouble_;
   batch_.obstacle = obstacle_.empty() ? suspension_message_ : obstacle_;
-  batch_.position = returned_ = position_.text();
+  batch_.position = last_returned_position_ = position_.text();
   batch_bytes_ = 0;
   LogBatch batch = std::exchange(batch_, {});
   batch_.events.reserve(batch.events.size());
@@ -253,15 +259,15 @@ LogLag LogReader::measure_lag() {
 
 void LogReader::read_table(TableRead::Snapshot snapshot, std::string gap_condition) {
   table_read_.emplace(std::move(snapshot), tables_, position_,
-                      TableRead::Choice{std::move(gap_condition), options_.reads_existing, is_streaming_});
+                      TableRead::ReadOptions{std::move(gap_condition), options_.reads_existing, is_streaming_});
 }
 
 void LogReader::read_table_row() {
   const auto take = [this](LogTable& table, std::span<const Value> values, MappedRow row) {
-    if (read_from_table_.size() < kMostRememberedRows)
-      read_from_table_.push_back(row.mark.fingerprint);
+    if (table_read_fingerprints_.size() < kMostRememberedRows)
+      table_read_fingerprints_.push_back(row.mark.fingerprint);
     else
-      read_from_table_[table_rows_++ % kMostRememberedRows] = row.mark.fingerprint;
+      table_read_fingerprints_[table_rows_++ % kMostRememberedRows] = row.mark.fingerprint;
     row.row.place = LogRow::kExisting + row.row.event.event_no;
     check_zone(table, row, std::nullopt);
     const Timestamp now = row.due ? SystemClock{}.now() : Timestamp{};
@@ -282,35 +288,36 @@ void LogReader::read_table_row() {
   for (const std::string& name : table_read_->names()) position_.unread.erase(name);
   table_read_.reset();
   if (is_streaming_) (void)target_end_of_log();  // Up to there, the log may have these rows too.
-  std::sort(read_from_table_.begin(), read_from_table_.end());
+  std::sort(table_read_fingerprints_.begin(), table_read_fingerprints_.end());
   position_.reads_existing = position_.fills_gap = false;
   position_.after.clear();
   batch_.is_milestone = true;  // Save now: a second read would send newer rows before older logged ones.
 }
 
 void LogReader::begin_rows(const std::string& transaction, Timestamp committed) {
-  if (transaction != transaction_) ordinal_ = 0;
+  if (transaction != transaction_) row_ordinal_ = 0;
   transaction_ = transaction;
-  committed_ = committed;
+  commit_time_ = committed;
 }
 
 bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::string_view flaw) {
-  if (!takes_rows_of(table, values)) return false;
-  if (++ordinal_ <= position_.rows && position_.transaction == transaction_) return false;
-  if (committed_ < position_.not_before || (flaw.empty() && !table.is_event(values))) return false;
+  if (!should_emit_row(table, values)) return false;
+  if (++row_ordinal_ <= position_.rows && position_.transaction == transaction_) return false;
+  if (commit_time_ < position_.not_before || (flaw.empty() && !table.is_event(values))) return false;
   position_.not_before = {};
   position_.transaction = transaction_;
-  position_.committed = committed_;
-  position_.rows = ordinal_;
-  MappedRow row = table.row_of(values, committed_, position_.generation);
-  if (!table_read_ && std::binary_search(read_from_table_.begin(), read_from_table_.end(), row.mark.fingerprint))
+  position_.committed = commit_time_;
+  position_.rows = row_ordinal_;
+  MappedRow row = table.row_of(values, commit_time_, position_.generation);
+  if (!table_read_ &&
+      std::binary_search(table_read_fingerprints_.begin(), table_read_fingerprints_.end(), row.mark.fingerprint))
     return false;
-  const std::string ordinal = std::to_string(ordinal_);
+  const std::string ordinal = std::to_string(row_ordinal_);
   row.row.place.reserve(transaction_.size() + 1 + ordinal.size());
   row.row.place.append(transaction_).append(1, ' ').append(ordinal);
   if (!flaw.empty()) row.row.flaw = flaw;
-  check_zone(table, row, committed_);
-  return push(table, values, row, committed_);
+  check_zone(table, row, commit_time_);
+  return push(table, values, row, commit_time_);
 }
 
 void LogReader::add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
@@ -331,7 +338,7 @@ bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& 
   if (table.has_status() && row.due && *row.due > written + kLeastDelay) delayed = {*row.due, written};
   if (delayed || options_.settings.delete_after)
     row.row.reference = reference_to(options_.settings.name, delayed, table, values, row);
-  if (delayed) delayed_.push_back(batch_.events.size());
+  if (delayed) delayed_event_indexes_.push_back(batch_.events.size());
   batch_bytes_ += bytes_of(row.row);
   batch_.events.push_back(std::move(row.row));
   return delayed.has_value();
@@ -356,29 +363,29 @@ void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<
 
 // An event that is read late is due as soon as it is stored, so its row is checked before the batch is returned.
 void LogReader::follow_delayed_rows() {
-  if (delayed_.empty()) return;
+  if (delayed_event_indexes_.empty()) return;
   std::vector<std::string> references;
-  for (const std::size_t at : delayed_) references.push_back(batch_.events[at].reference);
+  for (const std::size_t at : delayed_event_indexes_) references.push_back(batch_.events[at].reference);
   await_commits();
   const std::vector<RowLookupResult> lookups = look_up_with_deletes(references);
   std::vector<bool> is_unwanted(batch_.events.size());
   for (std::size_t at = 0; at < lookups.size(); ++at) {
     const std::optional<RowState>& state = lookups[at].state;
     if (!state) continue;
-    LogEvent& row = batch_.events[delayed_[at]];
+    LogEvent& row = batch_.events[delayed_event_indexes_[at]];
     add_file(row.reference, lookups[at].file);
     // A row that is gone after its due time may have been either cancelled or cleaned up, so it is flagged, not
     // dropped.
     if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
       row.flaw = LogRow::kGone;
     else
-      is_unwanted[delayed_[at]] = !state->is_wanted;
+      is_unwanted[delayed_event_indexes_[at]] = !state->is_wanted;
     row.event.next_retry_time = state->due;
   }
   std::vector<LogEvent> rows = std::exchange(batch_.events, {});
   for (std::size_t at = 0; at < rows.size(); ++at)
     if (!is_unwanted[at]) batch_.events.push_back(std::move(rows[at]));
-  delayed_.clear();
+  delayed_event_indexes_.clear();
 }
 
 std::vector<std::optional<RowState>> LogReader::look_up(std::span<const std::string> references) {
@@ -406,13 +413,13 @@ std::vector<RowLookupResult> LogReader::look_up_with_deletes(std::span<const std
     if (const std::optional<RowState>& state = lookups[at].state; state && state->is_gone)
       places.push_back(at), missing.push_back(lookups[at]);
   if (missing.empty()) return lookups;
-  if (vanished_.size() > kMostRememberedRows) vanished_.clear();
-  const auto is_new = [&](const RowLookupResult& one) { return !vanished_.contains(hash_of(one)); };
+  if (vanished_row_hashes_.size() > kMostRememberedRows) vanished_row_hashes_.clear();
+  const auto is_new = [&](const RowLookupResult& one) { return !vanished_row_hashes_.contains(hash_of(one)); };
   const std::vector<bool> is_deleted = were_deleted(missing, std::ranges::any_of(missing, is_new));
   std::size_t count = 0;
   for (std::size_t at = 0; at < missing.size(); ++at) {
     if (is_deleted[at]) lookups[places[at]].state = RowState{.is_wanted = false, .is_gone = true};
-    if (!is_deleted[at] && vanished_.insert(hash_of(missing[at])).second) ++count;
+    if (!is_deleted[at] && vanished_row_hashes_.insert(hash_of(missing[at])).second) ++count;
   }
   if (count != 0)
     warn(tables_.label() + " has lost the rows of " + counted(count, "delayed event") +
@@ -442,7 +449,7 @@ void LogReader::note_divergence() {
 void LogReader::note_truncation(const std::string& name, Timestamp time) {
   renumber(time);
   position_.last_reset_transaction = transaction_;
-  read_from_table_.clear();
+  table_read_fingerprints_.clear();
   if (const auto floor = position_.floors.find(name); floor != position_.floors.end()) floor->second = 0;
   position_.unordered.erase(name);
   if (tables_.pattern().empty()) position_.seen = {};
@@ -473,7 +480,7 @@ void LogReader::renew() {
   std::optional<LogPosition> now = record_.read();
   if (!now) return;
   if (now->reader != feed_.reader) throw_log_in_use();
-  recorded_ = std::move(now);
+  recorded_position_ = std::move(now);
   keeps_record_ = true;
 }
 

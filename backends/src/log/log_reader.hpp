@@ -110,7 +110,7 @@ class LogReader : public ILogReader {
   /// Takes a row that was deleted before it was due.
   void add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row);
   /// Counts a row that another pass over the log takes, so that each row has the same ordinal number in both passes.
-  void skip_row() noexcept { ++ordinal_; }
+  void skip_row() noexcept { ++row_ordinal_; }
   /// Gives a new suffix to the event numbers that are made of keys, because keys may be used again from this time on.
   void renumber(Timestamp time);
   /// Notes that the database has lost commits that were already read, as after a restore.
@@ -136,7 +136,7 @@ class LogReader : public ILogReader {
   /// Returns true if the table's rows can be those of a new shard. Otherwise it suspends the table and returns false.
   [[nodiscard]] bool verify_or_suspend(const std::string& name, const std::optional<RowSample>& logged = {});
   /// Returns whether a followed table other than `name` has that row.
-  [[nodiscard]] bool is_copy(const RowSample& sample, const std::string& name);
+  [[nodiscard]] bool is_row_in_other_followed_table(const RowSample& sample, const std::string& name);
   void suspend_table(const std::string& name, SuspensionReason reason);
   [[nodiscard]] SuspensionReason suspension_reason_of(const std::string& name) const;
   /// Notes that a table was renamed, and that both of its names match the pattern.
@@ -149,11 +149,11 @@ class LogReader : public ILogReader {
 
   const std::shared_ptr<remote::Connection> connection_;  ///< It holds the reader's lock, and reopen() passes it on.
   const LogOptions options_;
-  const PositionKeeper keeper_;
+  const PositionKeeper position_keeper_;
   LogFeed feed_;  ///< Who reads, for which store, and any --seek or --adopt.
   LogTables tables_;
   PositionRecord record_;
-  std::optional<LogPosition> recorded_;  ///< The record as it was last read or written.
+  std::optional<LogPosition> recorded_position_;  ///< The record as it was last read or written.
   LogPosition position_;
   bool is_from_record_{false};  ///< position_ was taken from the record, not from the caller.
   bool keeps_record_{false};    ///< register_reader() was able to write the record.
@@ -166,16 +166,16 @@ class LogReader : public ILogReader {
   void require_no_earlier_slot();
   void follow_other_table();
   void follow_other_pattern(const std::string& former);
-  [[nodiscard]] std::uint64_t floor_now(const std::string& name);
+  [[nodiscard]] std::uint64_t current_floor_of(const std::string& name);
   void lower_floor(const LogTable& table, const MappedRow& row, Timestamp written);
   void apply_table_options();
   void verify_unseen_tables();
   [[nodiscard]] SuspensionReason find_suspension_reason(const std::string& name,
                                                         const std::optional<RowSample>& logged);
-  [[nodiscard]] bool takes_rows_of(LogTable& table, std::span<const Value> values);
+  [[nodiscard]] bool should_emit_row(LogTable& table, std::span<const Value> values);
   void report_suspension(const std::string& name);
   void note_first_row(const std::string& name, const RowSample& row);
-  [[nodiscard]] bool was_moved(const RowSample& sample, const std::string& name);
+  [[nodiscard]] bool was_row_moved_from_member(const RowSample& sample, const std::string& name);
   [[nodiscard]] std::optional<RowSample> first_row_of(const std::string& name);
   void review_tables(bool is_behind);
   [[nodiscard]] std::vector<RowLookupResult> look_up_with_deletes(std::span<const std::string> references);
@@ -191,20 +191,21 @@ class LogReader : public ILogReader {
   std::optional<TableRead> table_read_;
   /// The fingerprints of the latest rows from a table read, which the log may repeat. They are sorted when the read
   /// ends.
-  std::vector<std::uint64_t> read_from_table_;
+  std::vector<std::uint64_t> table_read_fingerprints_;
   std::uint64_t table_rows_{0};
   LogBatch batch_{.is_milestone = true};
-  std::vector<std::size_t> delayed_;            ///< The indexes of the delayed events in batch_.
-  std::unordered_set<std::uint64_t> vanished_;  ///< Hashes of the references whose rows went without a DELETE.
+  std::vector<std::size_t> delayed_event_indexes_;  ///< The indexes of the delayed events in batch_.
+  std::unordered_set<std::uint64_t>
+      vanished_row_hashes_;                     ///< Hashes of the references whose rows went without a DELETE.
   std::set<std::string> reported_suspensions_;  ///< The suspended tables of which this reader has warned.
-  Duration review_at_{Duration::min()};
+  Duration next_table_review_at_{Duration::min()};
   std::string suspension_message_;  ///< The advice about a suspended table, for LogBatch::obstacle.
   std::size_t batch_bytes_{0};
-  std::string returned_;                        ///< The position of the last batch.
+  std::string last_returned_position_;          ///< The position of the last batch.
   std::pair<std::uint64_t, std::string> home_;  ///< The cache of home_of(): a hash of its inputs, and its result.
   std::string transaction_;
-  Timestamp committed_{};
-  std::uint64_t ordinal_{0};  ///< The number of the last row within its transaction.
+  Timestamp commit_time_{};
+  std::uint64_t row_ordinal_{0};  ///< The number of the last row within its transaction.
   Duration checked_at_{steady_time()};
   std::optional<Duration> end_queried_at_;  ///< When query_end_of_log() was last called.
   Timestamp server_time_{};                 ///< The server's time that it returned.
@@ -236,7 +237,7 @@ class ServerLog : public IChangeLog {
   [[nodiscard]] std::vector<Finding> diagnose() const final {
     std::vector<Finding> findings;
     try {
-      examine(findings);
+      add_doctor_findings(findings);
     } catch (const StorageError& error) {
       findings.push_back(requirement(false, "log", error.what(), "fix that, then run `waybill doctor` again"));
     }
@@ -245,8 +246,8 @@ class ServerLog : public IChangeLog {
 
  protected:
   /// Adds the findings of `waybill doctor`. If it throws, the findings that it has added so far are kept.
-  virtual void examine(std::vector<Finding>& findings) const = 0;
-  [[noreturn]] static void refuse_removal() {
+  virtual void add_doctor_findings(std::vector<Finding>& findings) const = 0;
+  [[noreturn]] static void throw_removal_while_in_use() {
     throw StorageError(ErrorCode::busy, "a relay follows this log; stop it first");
   }
 

@@ -16,7 +16,7 @@ namespace {
 template <class Fact>
 void carry_over(std::map<std::string, Fact>& facts, LogTables& tables, const std::set<std::string>& kept) {
   for (auto& [name, fact] : std::exchange(facts, {}))
-    if (const std::string now = tables.name_now(name); kept.contains(now)) facts[now] = std::move(fact);
+    if (const std::string now = tables.current_name_of(name); kept.contains(now)) facts[now] = std::move(fact);
 }
 
 }  // namespace
@@ -43,7 +43,7 @@ void LogReader::require_no_earlier_slot() {
 // Handles a position that names another table than the URL. If the former table no longer exists, it is taken to have
 // been renamed, and the position keeps the former name, under which the log has its rows.
 void LogReader::follow_other_table() {
-  tables_.remember_single(position_.single);
+  tables_.set_former_single_table(position_.single);
   const std::string former = position_.table;
   if (former == tables_.label()) return;
   if (!former.empty() && tables_.pattern().empty() && !tables_.exists(former)) return;
@@ -55,7 +55,7 @@ void LogReader::follow_other_table() {
 // The tables that were followed before continue where they were. The added ones begin as at a first start.
 void LogReader::follow_other_pattern(const std::string& former) {
   if (former.find_first_of("*?") == std::string::npos)
-    tables_.remember_single(position_.single = tables_.qualified(former));
+    tables_.set_former_single_table(position_.single = tables_.qualified(former));
   std::set<std::string> kept;
   std::set<std::string> added;
   for (const std::string& name : tables_.matching()) (tables_.covers(former, name) ? kept : added).insert(name);
@@ -65,7 +65,7 @@ void LogReader::follow_other_pattern(const std::string& former) {
   carry_over(position_.bases, tables_, kept);
   carry_over(position_.members, tables_, kept);
   for (const std::string& name : std::exchange(position_.unordered, {}))
-    position_.unordered.insert(tables_.name_now(name));
+    position_.unordered.insert(tables_.current_name_of(name));
   std::erase_if(added, [&](const std::string& name) { return position_.suspended.contains(name); });
   if (!tables_.pattern().empty())
     for (const std::string& name : added) position_.unverified[name] = kNamedInUrl;
@@ -82,14 +82,14 @@ void LogReader::follow_other_pattern(const std::string& former) {
   for (const std::string& name : added) record_floor(name);
 }
 
-std::uint64_t LogReader::floor_now(const std::string& name) {
+std::uint64_t LogReader::current_floor_of(const std::string& name) {
   return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_serial()); })
       .value_or(kUnknownFloor);
 }
 
 void LogReader::record_floor(const std::string& name) {
   position_.floors[name] = kUnknownFloor;  // It stays so if the table does not fit the mapping.
-  position_.floors[name] = position_.bases[name] = floor_now(name);
+  position_.floors[name] = position_.bases[name] = current_floor_of(name);
   position_.floor_times[name] = microseconds_of(server_now());
   position_.unordered.erase(name);
 }
@@ -126,7 +126,7 @@ void LogReader::require_floors(const std::string& gap, const std::string& onward
   for (const std::string& name : tables_.names()) {
     const auto floor = position_.floors.find(name);
     if (floor == position_.floors.end() || floor->second == 0) continue;
-    const std::uint64_t next = floor_now(name);
+    const std::uint64_t next = current_floor_of(name);
     if (next == 0)
       floor->second = 0;
     else if (floor->second == kUnknownFloor || next < floor->second || position_.unordered.contains(name))
@@ -153,7 +153,7 @@ void LogReader::recover_from_gap(std::string reason, const std::string& onward) 
   position_.after.clear();
   position_.transaction.clear();
   position_.renamed.clear();
-  read_from_table_.clear();
+  table_read_fingerprints_.clear();
   is_streaming_ = false;
 }
 

@@ -1,3 +1,7 @@
+// Implements LogTable, which describes one table that is followed through a database's log. It resolves which columns
+// give which fields of an event, and builds the SQL that reads the table directly. log_table_row.cpp makes the event of
+// one row.
+
 #include "log/log_table.hpp"
 
 #include "common/adopted/adopted_fields.hpp"
@@ -16,7 +20,7 @@ bool is_content(std::string_view field) {
          !(backends::is_among(backends::kWritten, field) || field == "publish_status" || field == "deleted");
 }
 
-bool rises(const Column& column) {
+bool holds_numbers_or_times(const Column& column) {
   return backends::holds_integers(column) || backends::holds_times(column) || column.type.starts_with("decimal") ||
          column.type == "numeric";
 }
@@ -36,7 +40,7 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   assumes_zone_ = is_ours ? !driver.own_zone : model.time_zone.empty() && !driver.writers_zone;
   std::shared_ptr<const backends::ColumnTimes> times = driver.dialect->times_of(statements_, model_, facts_);
   condition_ = model_.filter.empty() ? "" : driver.dialect->filter_on(facts_, model_.filter);
-  has_status_ = !backends::RowCopies::are_needed(model_);
+  has_status_ = !backends::RowCopies::are_needed_for(model_);
   if (has_status_) {
     TableModel alive = model_;
     alive.status.failed
@@ -58,15 +62,15 @@ std::string LogTable::quoted_name() const {
   return (database_.empty() ? "" : dialect.quoted(database_) + ".") + dialect.quoted_table(facts_.name);
 }
 
-// Returns the column for RowMark::rank. The tables of a pattern may each count their keys separately, so they are
-// ranked by create_time if they have one.
+// Returns the column for RankedFingerprint::rank. The tables of a pattern may each count their keys separately, so they
+// are ranked by create_time if they have one.
 std::string LogTable::rank_column() const {
   if (!model_.order.empty()) return model_.order;
-  const bool has_rising_key = key_.size() == 1 && rises(*facts_.column(key_[0])) && name_.empty();
+  const bool has_rising_key = key_.size() == 1 && holds_numbers_or_times(*facts_.column(key_[0])) && name_.empty();
   return has_rising_key || !has_create_time() ? key_.back() : model_.columns.at("create_time");
 }
 
-bool LogTable::has_rising_ranks() const { return rises(*facts_.column(rank_column())); }
+bool LogTable::has_rising_ranks() const { return holds_numbers_or_times(*facts_.column(rank_column())); }
 
 bool LogTable::is_ordered_by_key() const {
   return key_.size() == 1 && backends::holds_integers(*facts_.column(key_[0])) &&
@@ -93,7 +97,7 @@ LogTable::Order LogTable::order() const {
   Order order;
   if (!model_.order.empty()) {
     order.terms = {term(model_.order)};
-  } else if (!rises(*facts_.column(key_.back()))) {
+  } else if (!holds_numbers_or_times(*facts_.column(key_.back()))) {
     if (server_.order_of_writing != nullptr) order = server_.order_of_writing(*this);
     const std::string by = has_create_time()      ? "by create_time"
                            : !order.terms.empty() ? "as their transactions began to write"
@@ -199,7 +203,7 @@ void LogTable::bind(std::vector<Column> columns) {
     row += ", " + server_.parameter_like(*facts_.column(name)) + " AS " + dialect.quoted(name);
   }
   filter_results_.clear();
-  check_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + condition_;
+  condition_query_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + condition_;
 }
 
 std::string LogTable::select(std::span<const SortTerm> more) {
@@ -235,7 +239,7 @@ bool LogTable::is_event(std::span<const Value> values) {
     auto& one = parameters.emplace_back(place == kNoColumn ? Value{} : values[place]);
     if (one && is_binary_[place]) one = statements_.driver().dialect->bytes_parameter(*one);
   }
-  const std::unique_ptr<backends::Statement> check = statements_.driver().prepare(check_);
+  const std::unique_ptr<backends::Statement> check = statements_.driver().prepare(condition_query_);
   for (const std::optional<std::string>& one : parameters) check->add(one);
   const bool holds = backends::first_integer(*check).has_value();
   if (filter_results_.size() >= kMaxCachedFilterResults) filter_results_.clear();
@@ -244,7 +248,7 @@ bool LogTable::is_event(std::span<const Value> values) {
   return holds;
 }
 
-std::string LogTable::key_words(std::span<const Value> values) const {
+std::string LogTable::key_as_words(std::span<const Value> values) const {
   std::vector<std::string> words;
   for (const std::size_t place : key_places_) words.push_back(word_of(place == kNoColumn ? Value{} : values[place]));
   return backends::list_of(words, " ");

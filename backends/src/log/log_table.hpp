@@ -44,7 +44,7 @@ inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
 /// A row as an event, together with what the reader needs to know about the row itself.
 struct MappedRow {
   LogEvent row{};
-  RowMark mark{};
+  RankedFingerprint mark{};
   /// A number that rises within the table, if a column does. It is compared with floors.
   std::uint64_t serial{kUnknownFloor};
   std::optional<Timestamp> due{};
@@ -110,7 +110,7 @@ class LogTable {
   /// Returns the name under which LogTables knows this table.
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
   /// Gives this description another name, so that it can map the rows of a dropped or renamed table.
-  void stand_in_for(const std::string& name) { model_.table = name_ = name; }
+  void assume_table_name(const std::string& name) { model_.table = name_ = name; }
   [[nodiscard]] const backends::TableFacts& facts() const noexcept { return facts_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
   [[nodiscard]] const Server& server() const noexcept { return server_; }
@@ -122,7 +122,7 @@ class LogTable {
   /// Returns whether the application can cancel an event through its row.
   [[nodiscard]] bool has_delays() const { return has_status_ && model_.columns.contains("next_retry_time"); }
   [[nodiscard]] bool has_create_time() const { return model_.columns.contains("create_time"); }
-  /// Returns whether RowMark::rank comes from a number or a time.
+  /// Returns whether RankedFingerprint::rank comes from a number or a time.
   [[nodiscard]] bool has_rising_ranks() const;
   /// Returns whether MappedRow::serial is the key.
   [[nodiscard]] bool is_ordered_by_key() const;
@@ -149,7 +149,7 @@ class LogTable {
   [[nodiscard]] MappedRow row_of(std::span<const Value> values, std::optional<Timestamp> written,
                                  const std::string& generation);
   /// Returns word_of() for each part of the key, with blanks between them.
-  [[nodiscard]] std::string key_words(std::span<const Value> values) const;
+  [[nodiscard]] std::string key_as_words(std::span<const Value> values) const;
   /// Returns a warning if a row's time shows that its writer has another zone than the one assumed.
   [[nodiscard]] std::string time_zone_warning(Timestamp created, std::optional<Timestamp> committed);
 
@@ -205,8 +205,9 @@ class LogTable {
   std::size_t serial_place_{kNoColumn};
   bool has_integer_numbers_{false};
   std::vector<std::size_t> condition_places_;
-  std::string check_;  ///< A query that evaluates condition_ for the values of those columns.
-  std::unordered_map<std::string, bool> filter_results_;  ///< The cached results of check_, keyed by its parameters.
+  std::string condition_query_;  ///< A query that evaluates condition_ for the values of those columns.
+  std::unordered_map<std::string, bool>
+      filter_results_;  ///< The cached results of condition_query_, keyed by its parameters.
 };
 
 }  // namespace waybill::logs

@@ -1,4 +1,5 @@
-// Makes the event of one row, with the fields that LogTable::bind() has resolved.
+// Makes an event from one row of a table that is followed through a database's log. LogTable::bind() has resolved
+// beforehand which columns give which fields of the event.
 
 #include "common/raw_value.hpp"
 #include "common/sql_template.hpp"
@@ -18,8 +19,8 @@ std::uint64_t value_in_base_36(char digit) {
                                                                  : 0);
 }
 
-/// Returns RowMark::rank for a column's value. Any result is correct, but fewer rows are repeated after a gap if it
-/// keeps the order of numbers, of times, and of keys such as ULIDs and UUIDs of version 7.
+/// Returns RankedFingerprint::rank for a column's value. Any result is correct, but fewer rows are repeated after a gap
+/// if it keeps the order of numbers, of times, and of keys such as ULIDs and UUIDs of version 7.
 std::uint64_t rank_of(std::string_view text) {
   if (const auto number = detail::parse_number<std::uint64_t>(text)) return *number;
   if (text.size() > 4 && text[4] == '-')

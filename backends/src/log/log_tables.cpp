@@ -1,3 +1,6 @@
+// Implements LogTables, the set of tables that one source follows through a database's log: either the table of its
+// mapping, or all tables that match the pattern in the option `tables`.
+
 #include "log/log_tables.hpp"
 
 #include "common/dialect.hpp"
@@ -8,7 +11,7 @@ namespace waybill::logs {
 
 LogTables::LogTables(backends::Statements& statements, const LogOptions& options, LogTable::Server server)
     : statements_(statements),
-      given_(options.given),
+      url_options_(options.given),
       model_(options.model),
       server_(server),
       pattern_(options.given.text("tables")) {
@@ -22,7 +25,7 @@ bool LogTables::fits(const std::string& name) const {
 }
 
 std::vector<std::string> LogTables::listed_in(const char* option) const {
-  std::vector<std::string> patterns = backends::split_at(given_.text(option), ",");
+  std::vector<std::string> patterns = backends::split_at(url_options_.text(option), ",");
   for (std::string& one : patterns)
     if (one.find('.') == std::string::npos) one.insert(0, "*.");
   return patterns;
@@ -61,9 +64,9 @@ bool LogTables::covers(const std::string& label, const std::string& name) {
   return glob_match(qualified(label), qualified(name));
 }
 
-std::string LogTables::name_now(const std::string& name) {
+std::string LogTables::current_name_of(const std::string& name) {
   if (pattern_.empty()) return name == qualified("") ? "" : name;
-  return name.empty() ? single_ : name;
+  return name.empty() ? former_single_table_ : name;
 }
 
 LogTable& LogTables::at(const std::string& name) {
@@ -78,7 +81,7 @@ LogTable& LogTables::described(const std::string& name) {
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema) throw;
     if (has(name)) throw;
-    table.emplace(first_that_fits()).stand_in_for(name);
+    table.emplace(first_that_fits()).assume_table_name(name);
   }
   tables_.erase(name);
   return tables_.emplace(name, *std::move(table)).first->second;

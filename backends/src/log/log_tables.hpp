@@ -35,9 +35,9 @@ class LogTables {
   /// Returns whether a source with this label() follows the table of that name.
   [[nodiscard]] bool covers(const std::string& label, const std::string& name);
   /// Says which table had the empty name before there was a pattern.
-  void remember_single(std::string name) { single_ = std::move(name); }
+  void set_former_single_table(std::string name) { former_single_table_ = std::move(name); }
   /// Translates a name that was saved before the source changed from a single table to a pattern, or back.
-  [[nodiscard]] std::string name_now(const std::string& name);
+  [[nodiscard]] std::string current_name_of(const std::string& name);
   /// Returns the table's cached description. A table that was dropped is assumed to be like the other tables.
   [[nodiscard]] LogTable& at(const std::string& name);
   /// Reads the table's definition again.
@@ -55,12 +55,12 @@ class LogTables {
   [[nodiscard]] backends::Statements& statements_in(const std::string& database);
 
   backends::Statements& statements_;
-  const Options given_;
+  const Options url_options_;
   const TableModel model_;
   const LogTable::Server server_;
   std::string schema_;  ///< The connection's default schema.
   std::string pattern_;
-  std::string single_;
+  std::string former_single_table_;
   std::map<std::string, std::uint64_t> members_;
   std::map<std::string, std::uint64_t> suspended_;
   std::map<std::string, backends::Statements> in_databases_;

@@ -1,3 +1,6 @@
+// Reads and writes the position record: a copy of a log reader's position that stays with the followed database, as a
+// row of its table waybill_log_position, or else in the file that the option `position_file` names.
+
 #include "log/position_record.hpp"
 
 #include <filesystem>

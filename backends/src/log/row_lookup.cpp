@@ -1,3 +1,7 @@
+// Finds the row from which an event was made in its table again, to see whether a delayed event was cancelled or
+// rescheduled, or to delete a delivered row. The event carries a "reference" for this: a text with the row's table, key
+// and fingerprint.
+
 #include "log/row_lookup.hpp"
 
 #include "common/dialect.hpp"
@@ -32,10 +36,10 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
   }
   const std::vector<std::string> present = tables.matching();
   for (auto& [name, references] : by_table) {
-    const std::string now = tables.name_now(name);
+    const std::string now = tables.current_name_of(name);
     if (!std::binary_search(present.begin(), present.end(), now)) continue;
     LogTable table = tables.at(now);
-    if (now != name) table.stand_in_for(name);  // The name is a part of each fingerprint.
+    if (now != name) table.assume_table_name(name);  // The name is a part of each fingerprint.
     const auto has_other_key = [&](const Reference& one) {
       return detail::split_at(' ', one.key).size() != table.key().size();
     };
@@ -80,7 +84,7 @@ struct FoundRow {
 };
 using FoundRows = std::map<std::string, FoundRow, std::less<>>;
 
-/// Returns a SELECT without a WHERE clause, for found_by(). Unless `filters` is set, each row counts as wanted.
+/// Returns a SELECT without a WHERE clause, for read_rows_by_key(). Unless `filters` is set, each row counts as wanted.
 std::string select_for_lookup(LogTable& table, bool filters) {
   const std::string condition = !filters || table.condition().empty() ? "1 = 1" : table.condition();
   const std::string_view file = table.server().file_of_row;
@@ -89,7 +93,7 @@ std::string select_for_lookup(LogTable& table, bool filters) {
 }
 
 /// Returns the rows by their keys.
-FoundRows found_by(backends::Statement& statement, LogTable& table) {
+FoundRows read_rows_by_key(backends::Statement& statement, LogTable& table) {
   // Mapping a row may take a statement of its own, so all are fetched first.
   const auto rows = backends::rows_of(statement, [](const backends::Statement& row) {
     std::vector<std::optional<std::string>> texts;
@@ -101,17 +105,17 @@ FoundRows found_by(backends::Statement& statement, LogTable& table) {
     const std::vector<Value> values(texts.begin(), texts.end());
     const MappedRow row = table.row_of(values, std::nullopt, {});
     const RowLookupResult lookup{RowState{values.end()[-2] == "1", row.due}, texts.back().value_or("")};
-    found.insert(
-        {table.key_words(values), {lookup, detail::hex_digits(row.mark.fingerprint), sample_of(table, values, row)}});
+    found.insert({table.key_as_words(values),
+                  {lookup, detail::hex_digits(row.mark.fingerprint), sample_of(table, values, row)}});
   }
   return found;
 }
 
 FoundRows find_rows(LogTable& table, const References& references, std::string_view end = {}) {
-  return found_by(*KeyedStatement(table, select_for_lookup(table, true), references, end), table);
+  return read_rows_by_key(*KeyedStatement(table, select_for_lookup(table, true), references, end), table);
 }
 
-DelayedRow recorded_in(std::string_view words) {
+DelayedRow parse_delayed_row(std::string_view words) {
   const auto cut_time = [&] {
     return time_of(detail::parse_number<std::uint64_t>(detail::cut_word(words, '/')).value_or(0));
   };
@@ -119,13 +123,14 @@ DelayedRow recorded_in(std::string_view words) {
 }
 
 RowLookupResult missing_row(const std::string& table, const Reference& reference) {
-  const DelayedRow recorded = recorded_in(reference.delay);
+  const DelayedRow recorded = parse_delayed_row(reference.delay);
   return {RowState{.due = recorded.due, .is_gone = true}, {}, recorded, table, std::string(reference.key)};
 }
 
 /// Fills in the results of the references whose rows are found, and removes those from the list. Returns false if the
 /// server has returned a key that was not asked for, as when it ignores case. The remaining rows may then exist too.
-bool take_found(LogTable& table, References& references, std::string_view end, std::vector<RowLookupResult>& lookups) {
+bool resolve_found_references(LogTable& table, References& references, std::string_view end,
+                              std::vector<RowLookupResult>& lookups) {
   const auto found = find_rows(table, references, end);
   std::set<std::string_view> asked;
   std::erase_if(references, [&](const Reference& one) {
@@ -134,7 +139,7 @@ bool take_found(LogTable& table, References& references, std::string_view end, s
     asked.insert(one.key);
     lookups[one.index] = row->second.lookup;
     // After TRUNCATE, another row may have the key.
-    if (row->second.fingerprint == one.fingerprint) lookups[one.index].recorded = recorded_in(one.delay);
+    if (row->second.fingerprint == one.fingerprint) lookups[one.index].recorded = parse_delayed_row(one.delay);
     return true;
   });
   return asked.size() == found.size();
@@ -178,7 +183,7 @@ std::string reference_to(const std::string& source, const std::optional<DelayedR
       fingerprint += '/' + std::to_string(microseconds_of(time));
   // The home is put at a place where earlier releases can still parse the reference.
   return source + (delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
-         word_of(table.name()) + ' ' + table.key_words(values);
+         word_of(table.name()) + ' ' + table.key_as_words(values);
 }
 
 void add_file(std::string& reference, std::string_view file) {
@@ -190,7 +195,7 @@ void add_file(std::string& reference, std::string_view file) {
 // JSON has different ones in the log and in the table.
 RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
   const NewEvent& event = row.row.event;
-  const std::string key = table.key_words(values);
+  const std::string key = table.key_as_words(values);
   std::string content = key + '\0' + (row.is_numbered_by_key ? "" : event.event_no) + '\0' + event.event_payload;
   std::erase(content, ' ');
   return {key, detail::fnv1a(content, microseconds_of(row.created.value_or(Timestamp{}))), row.created};
@@ -203,11 +208,12 @@ std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std
   for_each_table(tables, references, [&](LogTable& table, References missing) {
     const LogTable::Server& server = table.server();
     backends::tolerating({ErrorCode::denied}, [&] {
-      if (!take_found(table, missing, {}, lookups) || missing.empty()) return;
-      if (!server.awaiting_commit.empty() && !take_found(table, missing, server.awaiting_commit, lookups)) return;
+      if (!resolve_found_references(table, missing, {}, lookups) || missing.empty()) return;
+      if (!server.awaiting_commit.empty() && !resolve_found_references(table, missing, server.awaiting_commit, lookups))
+        return;
       const std::string name = table.quoted_name();
       if (!server.hides_rows.empty() && first_integer(table.statements().get(server.hides_rows).add(name)) != 0) return;
-      for (const Reference& one : missing) lookups[one.index] = missing_row(tables.name_now(table.name()), one);
+      for (const Reference& one : missing) lookups[one.index] = missing_row(tables.current_name_of(table.name()), one);
     });
   });
   return lookups;
@@ -219,7 +225,7 @@ std::optional<RowSample> first_row(LogTable table) {
   for (const std::string& name : table.key()) key.push_back("t." + driver.dialect->quoted(name));
   const std::string sql = select_for_lookup(table, false) + " ORDER BY " + backends::list_of(key) + " LIMIT 1";
   const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema},
-                                               [&] { return found_by(*driver.prepare(sql), table); });
+                                               [&] { return read_rows_by_key(*driver.prepare(sql), table); });
   return found.empty() ? std::nullopt : std::optional(found.begin()->second.sample);
 }
 
@@ -227,7 +233,7 @@ std::optional<RowSample> first_row(LogTable table) {
 bool has_row(LogTable table, const RowSample& sample) {
   if (detail::split_at(' ', sample.key).size() != table.key().size()) return false;
   const FoundRows found = backends::tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, [&] {
-    return found_by(*KeyedStatement(table, select_for_lookup(table, false), {{0, {}, sample.key}}), table);
+    return read_rows_by_key(*KeyedStatement(table, select_for_lookup(table, false), {{0, {}, sample.key}}), table);
   });
   return !found.empty() && found.begin()->second.sample.content == sample.content;
 }

@@ -32,12 +32,12 @@ struct RowLookupResult {
   DelayedRow recorded{};  ///< The values from the reference.
   // The next two are set only for a missing row.
   std::string table{};  ///< The table's current name in LogTables.
-  std::string key{};    ///< As LogTable::key_words().
+  std::string key{};    ///< As LogTable::key_as_words().
 };
 
 /// Identifies a row independently of its table, so that a copy of it can be recognised in another table.
 struct RowSample {
-  std::string key;        ///< As LogTable::key_words().
+  std::string key;        ///< As LogTable::key_as_words().
   std::uint64_t content;  ///< A hash of the key, the event number, the payload and create_time.
   std::optional<Timestamp> created;
 };

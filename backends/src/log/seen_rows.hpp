@@ -16,7 +16,7 @@
 
 namespace waybill::logs {
 
-struct RowMark {
+struct RankedFingerprint {
   std::uint64_t rank{0};  ///< Chooses the row's range. The better it rises with time, the fewer rows a gap repeats.
   std::uint64_t fingerprint{0};  ///< A hash of the row's table, its key and the start of its payload.
 };
@@ -28,17 +28,17 @@ class SeenRows {
 
   [[nodiscard]] bool empty() const noexcept { return ranges_.empty(); }
 
-  void add(RowMark row) {
-    first_ = empty() ? row.rank : std::min(first_, row.rank);
+  void add(RankedFingerprint row) {
+    lowest_rank_ = empty() ? row.rank : std::min(lowest_rank_, row.rank);
     if (empty() || row.rank > ranges_.back().last) {
-      if (empty() || ranges_.back().tally.count >= kLeastRows) begin_range();
+      if (empty() || ranges_.back().tally.count >= kMinRowsPerRange) begin_range();
       ranges_.back().last = row.rank;
     }
     ranges_[range_of(row.rank)].tally.add(row);
   }
 
   [[nodiscard]] std::string text() const {
-    std::string words = std::to_string(first_);
+    std::string words = std::to_string(lowest_rank_);
     for (const auto& [last, tally] : ranges_)
       words += ' ' + std::to_string(last) + ':' + std::to_string(tally.count) + ':' + detail::hex_digits(tally.sum);
     return words;
@@ -50,7 +50,7 @@ class SeenRows {
       return detail::parse_number<std::uint64_t>(detail::cut_word(text, end), base).value_or(0);
     };
     SeenRows seen;
-    seen.first_ = number(words, ' ');
+    seen.lowest_rank_ = number(words, ' ');
     while (!words.empty()) {
       const Range range{number(words, ':'), {number(words, ':'), number(words, ' ', 16)}};
       if (!seen.empty() && range.last <= seen.ranges_.back().last) return {};
@@ -60,19 +60,19 @@ class SeenRows {
   }
 
  private:
-  static constexpr std::uint64_t kLeastRows = 128;
+  static constexpr std::uint64_t kMinRowsPerRange = 128;
   static constexpr std::size_t kMostRanges = 32;
 
-  struct Tally {
+  struct RowCountAndSum {
     std::uint64_t count{0};
     std::uint64_t sum{0};
 
-    void add(RowMark row) { ++count, sum += row.fingerprint; }
-    bool operator==(const Tally&) const = default;
+    void add(RankedFingerprint row) { ++count, sum += row.fingerprint; }
+    bool operator==(const RowCountAndSum&) const = default;
   };
   struct Range {
     std::uint64_t last{0};  ///< The range's highest rank. It begins after the previous range.
-    Tally tally{};
+    RowCountAndSum tally{};
   };
 
   /// Returns the index of the rank's range, or ranges_.size() if the rank is above all ranges.
@@ -86,7 +86,7 @@ class SeenRows {
   void begin_range() {
     if (ranges_.size() >= kMostRanges) {
       std::pair<double, std::size_t> best{1e300, 0};
-      std::uint64_t behind = kLeastRows;
+      std::uint64_t behind = kMinRowsPerRange;
       for (std::size_t at = ranges_.size() - 1; at > 0; behind += ranges_[at--].tally.count) {
         const std::uint64_t both = ranges_[at].tally.count + ranges_[at - 1].tally.count;
         best = std::min(best, {static_cast<double>(both) / static_cast<double>(behind), at});
@@ -99,7 +99,7 @@ class SeenRows {
     ranges_.emplace_back();
   }
 
-  std::uint64_t first_{0};
+  std::uint64_t lowest_rank_{0};
   std::vector<Range> ranges_;
 };
 
@@ -107,38 +107,41 @@ class SeenRows {
 class SeenRows::Comparison {
  public:
   explicit Comparison(SeenRows seen)
-      : seen_(std::move(seen)), of_events_(seen_.ranges_.size()), of_all_(seen_.ranges_.size()) {}
+      : seen_(std::move(seen)), event_row_tallies_(seen_.ranges_.size()), all_row_tallies_(seen_.ranges_.size()) {}
 
   /// A row that is finished or filtered out now may have been an event when it was read. So each range is added up both
   /// with and without such rows, and it matches if either sum does.
-  void count(RowMark row, bool is_event) {
+  void count(RankedFingerprint row, bool is_event) {
     const std::size_t range = seen_.range_of(row.rank);
-    if (is_older(row) || range == of_all_.size()) return;
-    of_all_[range].add(row);
-    if (is_event) of_events_[range].add(row);
+    if (is_older(row) || range == all_row_tallies_.size()) return;
+    all_row_tallies_[range].add(row);
+    if (is_event) event_row_tallies_[range].add(row);
   }
 
   /// Returns whether the row ranks before all that were read.
-  [[nodiscard]] bool is_older(RowMark row) const { return seen_.empty() || row.rank < seen_.first_; }
-  [[nodiscard]] bool may_be_missed(RowMark row) const { return is_older(row) || differs(seen_.range_of(row.rank)); }
+  [[nodiscard]] bool is_older(RankedFingerprint row) const { return seen_.empty() || row.rank < seen_.lowest_rank_; }
+  [[nodiscard]] bool may_be_missed(RankedFingerprint row) const {
+    return is_older(row) || differs(seen_.range_of(row.rank));
+  }
 
   /// Returns the summary without the rows of the ranges that are to be read again.
   [[nodiscard]] SeenRows confirmed() const {
     SeenRows rest = seen_;
-    for (std::size_t range = 0; range < of_all_.size(); ++range)
+    for (std::size_t range = 0; range < all_row_tallies_.size(); ++range)
       if (differs(range)) rest.ranges_[range].tally = {};
     return rest;
   }
 
  private:
   [[nodiscard]] bool differs(std::size_t range) const {
-    if (range == of_all_.size()) return true;
-    return seen_.ranges_[range].tally != of_events_[range] && seen_.ranges_[range].tally != of_all_[range];
+    if (range == all_row_tallies_.size()) return true;
+    return seen_.ranges_[range].tally != event_row_tallies_[range] &&
+           seen_.ranges_[range].tally != all_row_tallies_[range];
   }
 
   SeenRows seen_;
-  std::vector<Tally> of_events_;
-  std::vector<Tally> of_all_;
+  std::vector<RowCountAndSum> event_row_tallies_;
+  std::vector<RowCountAndSum> all_row_tallies_;
 };
 
 }  // namespace waybill::logs

@@ -1,3 +1,6 @@
+// Implements TableRead, which reads events from the followed tables themselves where the database's log can't supply
+// them: the rows from before the first start, and those of a part of the log that the server has discarded (a "gap").
+
 #include "log/table_read.hpp"
 
 #include <fcntl.h>
@@ -16,17 +19,17 @@ void refuse_gap(const std::string& gap, const std::string& table, const std::str
                                             seek + "table`; to go on without them, " + seek + onward + "`");
 }
 
-TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, Choice choice)
+TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, ReadOptions choice)
     : snapshot_(std::move(snapshot)),
       socket_(::fcntl(snapshot_.socket, F_DUPFD_CLOEXEC, 0)),
       tables_(tables),
       position_(position),
-      choice_(std::move(choice)),
-      names_(tables.names()),
-      place_(position.after) {
+      read_options_(std::move(choice)),
+      table_names_(tables.names()),
+      resume_token_(position.after) {
   if (!position_.reads_existing)
-    std::erase_if(names_, [&](const std::string& name) { return !position_.unread.contains(name); });
-  if (position_.fills_gap && choice_.condition.empty()) comparison_.emplace(position_.seen);
+    std::erase_if(table_names_, [&](const std::string& name) { return !position_.unread.contains(name); });
+  if (position_.fills_gap && read_options_.condition.empty()) comparison_.emplace(position_.seen);
   is_comparing_ = comparison_ && !position_.seen.empty();
 }
 
@@ -36,35 +39,36 @@ TableRead::~TableRead() {
 }
 
 bool TableRead::step(const Take& take) {
-  if (at_ == names_.size()) {
+  if (table_index_ == table_names_.size()) {
     if (!std::exchange(is_comparing_, false)) return false;
     position_.seen = comparison_->confirmed();
-    at_ = 0;
+    table_index_ = 0;
   }
   if (!first_row_.valid() && !rows_) {
     open_table();
-    if (!first_row_.valid()) ++at_;
+    if (!first_row_.valid()) ++table_index_;
   } else if (!fetch()) {
     rows_.reset();
-    ++at_;
+    ++table_index_;
   } else if (is_comparing_) {
     const MappedRow row = table_->row_of(values_, std::nullopt, {});
     if (!is_below_floor(row)) comparison_->count(row.mark, table_->is_event(values_));
   } else {
-    pass_on(take);
+    emit_current_row(take);
   }
   return true;
 }
 
-// place_ consists of the table's name, the signature of its order, and the last row's values of the sort terms.
+// resume_token_ consists of the table's name, the signature of its order, and the last row's values of the sort terms.
 void TableRead::open_table() {
-  std::string_view after = place_;
+  std::string_view after = resume_token_;
   const std::string last_table = value_of_word(detail::cut_word(after)).value_or("");
-  is_joining_ = position_.unread.contains(names_[at_]);
-  is_whole_ = (position_.reads_existing && !position_.fills_gap) ||
-              (is_joining_ && (choice_.wants_existing || tables_.is_listed_in("own_tables", names_[at_])));
-  if (is_comparing_ ? is_joining_ : names_[at_] < last_table) return;
-  table_.emplace(tables_.at(names_[at_]));
+  is_joining_ = position_.unread.contains(table_names_[table_index_]);
+  wants_all_rows_ =
+      (position_.reads_existing && !position_.fills_gap) ||
+      (is_joining_ && (read_options_.wants_existing || tables_.is_listed_in("own_tables", table_names_[table_index_])));
+  if (is_comparing_ ? is_joining_ : table_names_[table_index_] < last_table) return;
+  table_.emplace(tables_.at(table_names_[table_index_]));
   parameters_.clear();
   std::string sql;
   if (is_comparing_) {
@@ -72,9 +76,10 @@ void TableRead::open_table() {
   } else {
     order_ = table_->order();
     std::vector<std::string> conditions{"1 = 1"};
-    for (const std::string& one : {table_->condition(), is_whole_ ? "" : choice_.condition})
+    for (const std::string& one : {table_->condition(), wants_all_rows_ ? "" : read_options_.condition})
       if (!one.empty()) conditions.push_back("(" + one + ")");
-    if (names_[at_] == last_table && !order_.signature.empty() && detail::cut_word(after) == order_.signature)
+    if (table_names_[table_index_] == last_table && !order_.signature.empty() &&
+        detail::cut_word(after) == order_.signature)
       conditions.push_back(condition_after(after));
     std::vector<std::string> terms;
     for (const LogTable::SortTerm& term : order_.terms) terms.push_back(term.value);
@@ -119,32 +124,32 @@ bool TableRead::fetch() {
 
 // Returns whether the row was skipped on purpose. If the server itself selects the rows of the gap, no floor applies.
 bool TableRead::is_below_floor(const MappedRow& row) {
-  const auto floor = position_.floors.find(names_[at_]);
-  if (is_whole_ || !choice_.condition.empty() || floor == position_.floors.end()) return false;
+  const auto floor = position_.floors.find(table_names_[table_index_]);
+  if (wants_all_rows_ || !read_options_.condition.empty() || floor == position_.floors.end()) return false;
   if (floor->second != kUnknownFloor && row.serial >= floor->second) return false;
   // If a row below the floor was created after the floor was set, the keys do not rise, and the floor is useless. One
   // second allows for a rounded NOW(). A time in the future only shows a wrong time zone.
-  const auto set_at = position_.floor_times.find(names_[at_]);
+  const auto set_at = position_.floor_times.find(table_names_[table_index_]);
   if (set_at != position_.floor_times.end() && row.created > time_of(set_at->second) + std::chrono::seconds{1} &&
       row.created < SystemClock{}.now() + std::chrono::minutes{1})
-    refuse_gap("the log has a gap", tables_.qualified(names_[at_]), "end");
+    refuse_gap("the log has a gap", tables_.qualified(table_names_[table_index_]), "end");
   return true;
 }
 
 // In a position without floors, the first row that was ever read serves as the floor.
-bool TableRead::was_read(RowMark row) const {
+bool TableRead::was_read(RankedFingerprint row) const {
   if (!comparison_ || is_joining_) return false;
-  if (comparison_->is_older(row)) return !choice_.wants_existing && position_.floors.empty();
+  if (comparison_->is_older(row)) return !read_options_.wants_existing && position_.floors.empty();
   return !comparison_->may_be_missed(row);
 }
 
-void TableRead::pass_on(const Take& take) {
+void TableRead::emit_current_row(const Take& take) {
   MappedRow row = table_->row_of(values_, std::nullopt, position_.generation);
   if (is_below_floor(row) || was_read(row.mark)) return;
   if (row.created && *row.created < position_.not_before) return;
-  place_ = word_of(names_[at_]) + ' ' + order_.signature;
-  for (const Value& value : std::span(values_).last(order_.terms.size())) place_ += ' ' + word_of(value);
-  ++taken_;
+  resume_token_ = word_of(table_names_[table_index_]) + ' ' + order_.signature;
+  for (const Value& value : std::span(values_).last(order_.terms.size())) resume_token_ += ' ' + word_of(value);
+  ++emitted_row_count_;
   take(*table_, values_, std::move(row));
 }
 

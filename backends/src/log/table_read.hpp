@@ -28,7 +28,7 @@ class TableRead {
     std::unique_ptr<remote::Connection> connection;
     int socket;
   };
-  struct Choice {
+  struct ReadOptions {
     std::string condition{};             ///< An SQL condition for the rows of the gap, if the server can tell them.
     bool wants_existing{true};           ///< The source does not skip existing rows.
     bool is_concurrent_with_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts.
@@ -36,51 +36,51 @@ class TableRead {
   using Take = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
   /// It changes `position.seen` as SeenRows::Comparison::confirmed() does.
-  TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, Choice choice);
+  TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, ReadOptions choice);
   ~TableRead();
   TableRead(const TableRead&) = delete;
   TableRead& operator=(const TableRead&) = delete;
 
   /// Begins a query, or fetches one row and passes it on if it is wanted. Returns false at the end.
   bool step(const Take& take);
-  [[nodiscard]] bool is_concurrent_with_log() const noexcept { return choice_.is_concurrent_with_log; }
+  [[nodiscard]] bool is_concurrent_with_log() const noexcept { return read_options_.is_concurrent_with_log; }
   /// Returns whether step() would block because that thread has not got the first row yet.
   [[nodiscard]] bool is_waiting() const {
     return first_row_.valid() && first_row_.wait_for(Duration{0}) == std::future_status::timeout;
   }
-  [[nodiscard]] const std::vector<std::string>& names() const noexcept { return names_; }
+  [[nodiscard]] const std::vector<std::string>& names() const noexcept { return table_names_; }
   /// Returns the text for LogPosition::after.
-  [[nodiscard]] const std::string& place() const noexcept { return place_; }
+  [[nodiscard]] const std::string& place() const noexcept { return resume_token_; }
   /// Says why the rows may not be in the order of their commits. It is empty until two rows have been passed on.
-  [[nodiscard]] std::string order_warning() const { return taken_ > 1 ? order_.order_warning : ""; }
+  [[nodiscard]] std::string order_warning() const { return emitted_row_count_ > 1 ? order_.order_warning : ""; }
 
  private:
   void open_table();
   [[nodiscard]] bool is_below_floor(const MappedRow& row);
-  [[nodiscard]] bool was_read(RowMark row) const;
+  [[nodiscard]] bool was_read(RankedFingerprint row) const;
   [[nodiscard]] std::string condition_after(std::string_view words);
   [[nodiscard]] bool fetch();
-  void pass_on(const Take& take);
+  void emit_current_row(const Take& take);
 
   const Snapshot snapshot_;
   const backends::FileDescriptor socket_;  ///< A duplicate, since the library closes its own after an error.
   LogTables& tables_;
   LogPosition& position_;
-  const Choice choice_;
-  std::vector<std::string> names_;
+  const ReadOptions read_options_;
+  std::vector<std::string> table_names_;
   std::optional<SeenRows::Comparison> comparison_;
-  bool is_comparing_{false};  ///< This is the first of the two reads, which only fills comparison_.
-  std::size_t at_{0};         ///< The index of the current table in names_.
+  bool is_comparing_{false};    ///< This is the first of the two reads, which only fills comparison_.
+  std::size_t table_index_{0};  ///< The index of the current table in table_names_.
   std::optional<LogTable> table_;
-  bool is_joining_{false};  ///< The current table is in LogPosition::unread.
-  bool is_whole_{false};    ///< All rows of the current table are wanted, not only those of a gap.
+  bool is_joining_{false};      ///< The current table is in LogPosition::unread.
+  bool wants_all_rows_{false};  ///< All rows of the current table are wanted, not only those of a gap.
   LogTable::Order order_;
   std::vector<std::optional<std::string>> parameters_;
   std::unique_ptr<backends::Statement> statement_;
   std::optional<backends::Query> rows_;
   std::vector<Value> values_;  ///< The table's columns, and behind them the terms of order_.
-  std::string place_;
-  std::uint64_t taken_{0};
+  std::string resume_token_;
+  std::uint64_t emitted_row_count_{0};
   /// Its thread uses the query until it is ready. It is the last member, so that it is destroyed first.
   std::future<bool> first_row_;
 };

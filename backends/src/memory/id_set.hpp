@@ -51,7 +51,7 @@ class Set {
     Iterator() = default;
     /// Points to the first key at or after the index `place` in `block`.
     Iterator(const Blocks& blocks, typename Blocks::const_iterator block, int place) : blocks_(&blocks), block_(block) {
-      go_on_from(place);
+      seek_next_id_from(place);
     }
 
     Key operator*() const {
@@ -60,7 +60,7 @@ class Set {
       return key;
     }
     Iterator& operator++() {
-      go_on_from(place_ + 1);
+      seek_next_id_from(place_ + 1);
       return *this;
     }
     Iterator& operator--() {
@@ -72,7 +72,7 @@ class Set {
     bool operator==(const Iterator&) const = default;
 
    private:
-    void go_on_from(int place) {
+    void seek_next_id_from(int place) {
       for (place_ = 0; block_ != blocks_->end(); ++block_, place = 0)
         if (const std::uint64_t rest = place > kLastPlace ? 0 : block_->second >> place; rest != 0) {
           place_ = place + std::countr_zero(rest);

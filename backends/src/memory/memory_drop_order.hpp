@@ -11,7 +11,7 @@ namespace waybill {
 /// The unfinished events of each class of a `drop_order`. Without an order it holds nothing.
 class MemoryDropOrder {
  public:
-  struct Victim {
+  struct EventToDrop {
     std::int64_t id;
     const RoutePattern* pattern;  ///< The event's class, or null without an order.
   };
@@ -19,20 +19,20 @@ class MemoryDropOrder {
   /// Forgets all events.
   void reset(std::vector<RoutePattern> classes) {
     classes_ = std::move(classes);
-    tried_ = classes_.empty() ? std::vector<std::size_t>{} : backends::complete_drop_classes(classes_);
+    ranks_in_drop_order_ = classes_.empty() ? std::vector<std::size_t>{} : backends::complete_drop_classes(classes_);
     ids_ = std::vector<IdSet>(classes_.size());
   }
 
   void note(const Event& event, bool is_unfinished) {
     const std::string& name = event.topic && !event.topic->empty() ? *event.topic : event.event_type;
-    for (const std::size_t rank : tried_)
+    for (const std::size_t rank : ranks_in_drop_order_)
       if (classes_[rank].matches(event.publish_channel, name))
         return is_unfinished ? void(ids_[rank].insert(event.id)) : ids_[rank].erase(event.id);
   }
 
   /// Returns the next event to drop. `waiting` has the unfinished events that are not in progress, and must not be
   /// empty.
-  [[nodiscard]] Victim first_of(const IdSet& waiting) const {
+  [[nodiscard]] EventToDrop first_of(const IdSet& waiting) const {
     for (std::size_t rank = 0; rank < ids_.size(); ++rank)
       for (const std::int64_t id : ids_[rank])
         if (waiting.contains(id)) return {id, &classes_[rank]};
@@ -41,7 +41,7 @@ class MemoryDropOrder {
 
  private:
   std::vector<RoutePattern> classes_;
-  std::vector<std::size_t> tried_;
+  std::vector<std::size_t> ranks_in_drop_order_;
   std::vector<IdSet> ids_;
 };
 

@@ -20,7 +20,7 @@ struct MemorySubscriptionRows {
     std::set<std::pair<Timestamp, Id>> by_time;
     std::set<std::pair<Id, Id>> by_aggregate;
   };
-  struct Listed {
+  struct StoredSubscription {
     ISubscriptionTables::Row row;
     std::string state;
     bool catching_up{false};
@@ -40,7 +40,7 @@ struct MemorySubscriptionRows {
     if (!listed.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
   }
 
-  std::map<Id, Listed> listed;
+  std::map<Id, StoredSubscription> listed;
   Id last_id{0};
   std::map<Id, std::string> marks;
   std::map<Id, Deliveries> deliveries;

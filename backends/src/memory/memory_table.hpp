@@ -117,7 +117,7 @@ class MemoryTable {
     for (const std::int64_t id : ids()) drop_order_.note(at(id), !is_final(at(id).publish_status));
   }
   /// An event must be waiting.
-  [[nodiscard]] MemoryDropOrder::Victim next_to_drop() const { return drop_order_.first_of(waiting_); }
+  [[nodiscard]] MemoryDropOrder::EventToDrop next_to_drop() const { return drop_order_.first_of(waiting_); }
 
   std::optional<IdSet> changed;  ///< If it is set, it collects the ids of the rows that come, go or change their state.
 

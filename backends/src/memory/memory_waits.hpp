@@ -14,7 +14,7 @@ class MemoryWaits final : public backends::WaitRows {
 
   Timestamp now() override { return db_.options.clock->now(); }
 
-  std::vector<backends::StoredWait> read(Status status, Timestamp after, const backends::WaitPlace& below,
+  std::vector<backends::StoredWait> read(Status status, Timestamp after, const backends::WaitIndexPosition& below,
                                          std::size_t most) override {
     const IdsByTime& index = status == Status::in_progress ? db_.table.leases()
                              : status == Status::failed    ? db_.table.retries()
@@ -37,7 +37,7 @@ class MemoryWaits final : public backends::WaitRows {
     return restarts.size();
   }
 
-  std::vector<ExpiredLease> run_out(std::size_t limit) override {
+  std::vector<ExpiredLease> list_expired_leases(std::size_t limit) override {
     const Timestamp at = now();
     std::vector<ExpiredLease> leases;
     for (const auto [until, id] : db_.table.leases()) {

@@ -1,3 +1,6 @@
+// Write-once delivery from an in-memory store: a relay reads new events without claiming them, and updates each one
+// only after its delivery.
+
 #include "memory_write_once.hpp"
 
 #include "waybill/byte_budget.hpp"

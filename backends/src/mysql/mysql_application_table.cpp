@@ -1,3 +1,6 @@
+// Supports an outbox table in MySQL that the application created itself, and that Waybill does not alter. It may lack
+// Waybill's indexes or store times in whole seconds, so Waybill's SQL is rewritten to suit it.
+
 #include "mysql/mysql_application_table.hpp"
 
 #include "common/schema/table_maker.hpp"

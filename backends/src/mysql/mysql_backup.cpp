@@ -145,7 +145,7 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   (void)remote::read_dump(file.path, mysql::kDumpTitle, "MySQL", [&](const std::string& line) {
     if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
   });
-  note_restore(statements, connection.now(), taken);
+  record_restore(statements, connection.now(), taken);
   if (has_forgotten_ids) backends::renumber_lost_keys(statements, connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
   transaction.commit_or_fail();

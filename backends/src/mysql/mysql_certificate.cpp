@@ -1,3 +1,6 @@
+// Makes MariaDB's Connector/C 3.4 check a server's TLS certificate as its earlier versions do. Left to itself, 3.4
+// skips some or all of the checks in several cases, which mysql_certificate.hpp lists.
+
 #include "mysql/mysql_certificate.hpp"
 
 #ifdef MARIADB_PACKAGE_VERSION

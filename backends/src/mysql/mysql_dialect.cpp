@@ -1,3 +1,7 @@
+// Generates the SQL fragments with which Waybill reads and writes an application's existing table in MySQL or MariaDB.
+// common/dialect.hpp says what each method must return. No expression may fail on any value, since that would fail the
+// statement for all rows.
+
 #include "mysql/mysql_dialect.hpp"
 
 #include "common/adopted/adopted_columns.hpp"
@@ -23,10 +27,11 @@ int value_bits(const std::string& type) {
 }
 
 /// Returns SQL that adds the zone's offset to `time`. With a `sign` of -1 it converts from local time, like to_utc().
-std::string moved_sql(const TimeZone& zone, const std::string& time, int sign, Timestamp from, Timestamp until) {
+std::string shifted_by_zone_sql(const TimeZone& zone, const std::string& time, int sign, Timestamp from,
+                                Timestamp until) {
   if (zone.is_utc()) return time;
   if (time == "?")
-    return "(SELECT " + moved_sql(zone, "given", sign, from, until) +
+    return "(SELECT " + shifted_by_zone_sql(zone, "given", sign, from, until) +
            " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
   constexpr std::int64_t kSecondsTo1970 = 62167219200;  // TO_SECONDS() counts from the year 0.
   std::string bounds;
@@ -35,10 +40,10 @@ std::string moved_sql(const TimeZone& zone, const std::string& time, int sign, T
     bounds += "," + std::to_string(at.time_since_epoch() / std::chrono::seconds{1} + kSecondsTo1970);
     offsets += "," + std::to_string(sign * offset / std::chrono::seconds{1});
   };
-  add(TimeZone::kFirstMoved, zone.offset_at(from));
+  add(TimeZone::kFirstConvertibleTime, zone.offset_at(from));
   for (const TimeZone::Change& change : zone.changes())
     if (change.at > from && change.at < until) add(sign < 0 ? change.at + change.after : change.at, change.after);
-  add(TimeZone::kEndOfMoved, Duration{0});
+  add(TimeZone::kEndOfConvertibleTimes, Duration{0});
   return "(" + time + " + INTERVAL ELT(INTERVAL(TO_SECONDS(" + time + ")" + bounds + ") + 1,0" + offsets + ") SECOND)";
 }
 
@@ -50,7 +55,7 @@ std::string any_text(std::string_view text) {
 /// Returns the condition that MySQL's JSON functions, JSON_VALID too, would fail on the text because it has more than
 /// 100 levels. Its XML parser does not fail, so it measures the brackets that stand outside of strings. A text with few
 /// brackets needs no such check, and a very long one can't have it, since regexp_time_limit would be an error as well.
-std::string is_too_deep(const std::string& text) {
+std::string json_too_deep_sql(const std::string& text) {
   const auto with = [](const std::string& in, std::initializer_list<std::string_view> parts, const std::string& other) {
     std::string sql = in;
     for (const std::string_view part : parts) sql = "REPLACE(" + sql + ", " + any_text(part) + ", '" + other + "')";
@@ -75,7 +80,8 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
     if (holds_counts(theirs)) {
       const std::string count = "GREATEST(" + value + ", 0)";
       return "(TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL " +
-             by_unit(value, {count + " * 1000000", count + " * 1000", count, count + " DIV 1000"}) + " MICROSECOND)";
+             sql_by_time_unit(value, {count + " * 1000000", count + " * 1000", count, count + " DIV 1000"}) +
+             " MICROSECOND)";
     }
     const std::string precise = "CAST(CASE WHEN TO_DAYS(" + value + ") > 0 THEN " + value + " END AS DATETIME(6))";
     if (!is_zoneless(theirs)) return precise;  // A TIMESTAMP is a point in time.
@@ -84,9 +90,9 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
 
   std::string read_text(const std::string& text) const override {
     const std::string count = "CAST(" + text + " AS DECIMAL(49, 9))";
-    const std::string counted = "TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL ROUND(" +
-                                by_unit(count, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) +
-                                ") MICROSECOND";
+    const std::string counted =
+        "TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL ROUND(" +
+        sql_by_time_unit(count, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + ") MICROSECOND";
     const std::string clock =
         "CAST(LEFT(REGEXP_REPLACE(" + text + ", " + backends::kOffsetPattern + ", ''), 26) AS DATETIME(6))";
     const std::string offset =
@@ -121,7 +127,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
       const std::string nanos = "LEAST(" + micros + ", 9223372036854775) * 1000";
       // Before 1973, only seconds can be recognised by their magnitude.
       count = "IF(" + micros + " < 100000000000000, " + seconds + ", " +
-              by_unit(sample_of(name, in_row), {seconds, micros + " DIV 1000", micros, nanos}) + ")";
+              sql_by_time_unit(sample_of(name, in_row), {seconds, micros + " DIV 1000", micros, nanos}) + ")";
     }
     return in_row ? count : "(SELECT " + count + " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
   }
@@ -178,8 +184,10 @@ class MysqlDialect final : public backends::Dialect {
   std::string text_of(const std::string& value) const override {
     return "CAST(" + value + " AS CHAR) COLLATE utf8mb4_bin";
   }
-  std::string hex_of(const std::string& text) const override { return unicode("HEX(" + unicode(text) + ")"); }
-  std::string unicode(const std::string& text) const override {
+  std::string hex_of(const std::string& text) const override {
+    return as_comparable_text("HEX(" + as_comparable_text(text) + ")");
+  }
+  std::string as_comparable_text(const std::string& text) const override {
     return "CONVERT(" + text + " USING utf8mb4) COLLATE utf8mb4_bin";
   }
   std::string clipped(const std::string& text) const override {
@@ -188,55 +196,58 @@ class MysqlDialect final : public backends::Dialect {
   std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = front;
     for (const Column* column : columns) text += ", CRC32(" + in_row(*column) + ")";
-    return unicode("CONCAT_WS(' ', " + text + ")");
+    return as_comparable_text("CONCAT_WS(' ', " + text + ")");
   }
 
   bool may_hold_bytes(const Column& column) const override {
     return column.collation.empty() && (contains(column.type, "binary") || contains(column.type, "blob"));
   }
-  bool may_be_long(const Column& column) const override { return column.type == "json"; }
+  bool may_exceed_kept_length(const Column& column) const override { return column.type == "json"; }
   // Converting invalid bytes gives a warning, which is an error in an UPDATE.
-  bool is_text_in_updates(const Column& column) const override { return !may_hold_bytes(column); }
+  bool can_read_text_in_update(const Column& column) const override { return !may_hold_bytes(column); }
   // Invalid bytes become NULL in MySQL, and `?` in MariaDB.
   std::string is_utf8(const Column& column) const override {
     const std::string value = in_row(column);
-    return "(CAST(" + unicode(value) + " AS BINARY) <=> " + value + ")";
+    return "(CAST(" + as_comparable_text(value) + " AS BINARY) <=> " + value + ")";
   }
-  std::string is_int(const Column& column) const override {
+  std::string is_int32_condition(const Column& column) const override {
     const std::string value = in_row(column);
     const std::string in_range = " + 0 BETWEEN -2147483648 AND 2147483647)";
     const int bits = value_bits(column.type);
     if (bits > 31 || column.type.starts_with("bit")) return "(" + value + in_range;
     if (bits != 0) return {};
-    return "(" + unicode(value) + " REGEXP '^ *[-+]?[0-9]+([.]0*)? *$' AND " + unicode(value) + in_range;
+    return "(" + as_comparable_text(value) + " REGEXP '^ *[-+]?[0-9]+([.]0*)? *$' AND " + as_comparable_text(value) +
+           in_range;
   }
   // An ENUM is converted to text first, since its number would be its position.
   std::string as_int(const Column& column) const override {
-    return "CAST(" + (column.collation.empty() ? in_row(column) : unicode(in_row(column))) + " AS SIGNED)";
+    return "CAST(" + (column.collation.empty() ? in_row(column) : as_comparable_text(in_row(column))) + " AS SIGNED)";
   }
   std::string as_text(const Column& column) const override {
     const std::string value = in_row(column);
-    if (!may_hold_bytes(column)) return unicode(value);
+    if (!may_hold_bytes(column)) return as_comparable_text(value);
     const std::string hex = "LOWER(HEX(" + value + "))";
     const std::string is_uuid =
         "(LENGTH(" + value + ") = 16 AND (NOT " + is_utf8(column) + " OR HEX(" + value + ") REGEXP '^(..)*[01]'))";
     const std::string uuid =
         "INSERT(INSERT(INSERT(INSERT(" + hex + ", 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-')";
-    return "CASE WHEN " + is_uuid + " THEN " + unicode(uuid) + " WHEN " + is_utf8(column) + " THEN " + unicode(value) +
-           " ELSE " + unicode(joined("'0x'", hex)) + " END";
+    return "CASE WHEN " + is_uuid + " THEN " + as_comparable_text(uuid) + " WHEN " + is_utf8(column) + " THEN " +
+           as_comparable_text(value) + " ELSE " + as_comparable_text(joined("'0x'", hex)) + " END";
   }
   // Bytes are sent as they are, since no function returns more than max_allowed_packet.
-  std::string as_raw(const std::string& front, const Column& column) const override {
+  std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const bool is_binary = may_hold_bytes(column);
     const std::string value = in_row(column);
     const std::string kind = "IF(" + value + " IS NULL, " + letter_sql(RawKind::null) + ", " +
                              letter_sql(is_binary ? RawKind::bytes : RawKind::text) + ")";
     if (is_binary) return joined("CAST(" + joined(front, kind) + " AS BINARY)", "COALESCE(" + value + ", '')");
-    std::string text = joined(unicode(joined(front, kind)), "COALESCE(" + unicode(value) + ", '')");
+    std::string text =
+        joined(as_comparable_text(joined(front, kind)), "COALESCE(" + as_comparable_text(value) + ", '')");
     if (column.collation.empty() && column.type != "json") return text;
     // A migration may make the column binary beside a running relay.
     return "IF(" + value + " IS NOT NULL AND CHARSET(" + value + ") = 'binary', " +
-           unicode(joined(front, joined(letter_sql(RawKind::hex_bytes), "HEX(" + value + ")"))) + ", " + text + ")";
+           as_comparable_text(joined(front, joined(letter_sql(RawKind::hex_bytes), "HEX(" + value + ")"))) + ", " +
+           text + ")";
   }
   // MySQL rounds a number that is no 64-bit integer, so such a member is put in quotes and read again. MariaDB keeps
   // the digits, and there the replacement yields no JSON.
@@ -244,18 +255,20 @@ class MysqlDialect final : public backends::Dialect {
     const auto at_path = [&](const std::string& json) {
       return "JSON_EXTRACT(" + json + ", " + backends::path_literal(path) + ")";
     };
-    const auto unquoted = [&](const std::string& json) { return unicode("JSON_UNQUOTE(" + at_path(json) + ")"); };
-    const std::string text = unicode(in_row(column));
+    const auto unquoted = [&](const std::string& json) {
+      return as_comparable_text("JSON_UNQUOTE(" + at_path(json) + ")");
+    };
+    const std::string text = as_comparable_text(in_row(column));
     const std::string member = R"(("\Q)" + path.back().name + R"(\E"\s*:\s*)([-0-9][-+.0-9eE]*))";
     const std::string quoted_numbers = "REGEXP_REPLACE(" + text + ", " + any_text(member) + R"(, '$1"$2"'))";
     // Most rows lack an optional member, and this search is much cheaper than the rest.
     const std::string lacks_name =
         path.back().is_index ? "" : "LOCATE('\"" + path.back().name + "\"', " + text + ") = 0 OR ";
-    return "CASE WHEN " + lacks_name + is_too_deep(text) + " THEN NULL WHEN JSON_VALID(" + text +
+    return "CASE WHEN " + lacks_name + json_too_deep_sql(text) + " THEN NULL WHEN JSON_VALID(" + text +
            ") THEN CASE JSON_TYPE(" + at_path(text) + ") WHEN 'NULL' THEN NULL WHEN 'DOUBLE' THEN COALESCE(" +
            unquoted(quoted_numbers) + ", " + unquoted(text) + ") ELSE " + unquoted(text) + " END END";
   }
-  std::string is_stored_integer(const Column& column) const override {
+  std::string stored_integer_condition(const Column& column) const override {
     return value_bits(column.type) == 0 ? "" : in_row(column) + " IS NOT NULL";
   }
   std::string as_parameter(const Column& column) const override {
@@ -318,15 +331,16 @@ class MysqlDialect final : public backends::Dialect {
   std::string indexed(const Column& copy) const override {
     return quoted(copy.name) + (copy.type.starts_with("long") ? "(100)" : "");
   }
-  std::string as_copy(const std::string& value, const Column& copy) const override {
+  std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     if (copy.type == "longblob") return "CAST(" + value + " AS BINARY)";
     return copy.type == "longtext" ? "CONVERT(" + value + " USING utf8mb4)" + copy.collation : value;
   }
   // A text and an integer would be compared as doubles, which keep only 15 digits.
-  std::string is_original(const Column& original, const Column& copy) const override {
+  std::string matches_copy_condition(const Column& original, const Column& copy) const override {
     std::string value = "c." + quoted(copy.name);
     if (copy.type.starts_with("long") && value_bits(original.type) != 0) {
-      value = "CASE WHEN " + unicode(value) + " REGEXP '^-?[0-9]+$' THEN CAST(" + value + " AS DECIMAL(65)) END";
+      value =
+          "CASE WHEN " + as_comparable_text(value) + " REGEXP '^-?[0-9]+$' THEN CAST(" + value + " AS DECIMAL(65)) END";
     } else if (copy.type.starts_with("long") && !original.collation.empty()) {
       const std::string name = original.collation.substr(original.collation.rfind(' ') + 1);
       value = "CONVERT(" + value + " USING " + name.substr(0, name.find('_')) + ")" + original.collation;
@@ -344,11 +358,11 @@ const backends::Dialect& dialect() {
 }
 
 std::string to_utc_sql(const TimeZone& zone, const std::string& time) {
-  return moved_sql(zone, time, -1, TimeZone::kFirstMoved, TimeZone::kEndOfMoved);
+  return shifted_by_zone_sql(zone, time, -1, TimeZone::kFirstConvertibleTime, TimeZone::kEndOfConvertibleTimes);
 }
 
 std::string to_local_sql(const TimeZone& zone, const std::string& time, Timestamp from, Timestamp until) {
-  return moved_sql(zone, time, 1, from, until);
+  return shifted_by_zone_sql(zone, time, 1, from, until);
 }
 
 }  // namespace waybill::mysql

@@ -17,7 +17,7 @@ namespace waybill::mysql {
 [[nodiscard]] std::string to_utc_sql(const backends::TimeZone& zone, const std::string& time);
 /// To keep the text short, it covers only the changes between `from` and `until`.
 [[nodiscard]] std::string to_local_sql(const backends::TimeZone& zone, const std::string& time,
-                                       Timestamp from = backends::TimeZone::kFirstMoved,
-                                       Timestamp until = backends::TimeZone::kEndOfMoved);
+                                       Timestamp from = backends::TimeZone::kFirstConvertibleTime,
+                                       Timestamp until = backends::TimeZone::kEndOfConvertibleTimes);
 
 }  // namespace waybill::mysql

@@ -1,3 +1,6 @@
+// Warns when a payload will lose precision in MySQL, whose JSON type keeps a number as a 64-bit integer or a double and
+// silently drops any further digits.
+
 #include "mysql/mysql_digits.hpp"
 
 #include <algorithm>
@@ -61,7 +64,7 @@ bool loses_digits(const NewEvent& event) {
 
 }  // namespace
 
-std::optional<std::string> rounding_of(Statements& statements) {
+std::optional<std::string> json_rounding_warning(Statements& statements) {
   const std::string& table = statements.texts().table;
   const std::string column = statements.texts().name_of("event_payload");
   const Query columns(statements.get(sql::mysql::table_columns).add(std::string_view(table)));
@@ -77,7 +80,7 @@ void DigitWatch::look(Statements& statements, std::span<const NewEvent> events) 
   if (!log_) return;
   const auto event = std::find_if(events.begin(), events.end(), loses_digits);
   if (event == events.end()) return;
-  if (const auto rounding = rounding_of(statements))
+  if (const auto rounding = json_rounding_warning(statements))
     log_(LogLevel::warning,
          event->event_no + ": a number in its payload loses digits (further such events are not named): " + *rounding);
   log_ = nullptr;

@@ -12,7 +12,7 @@
 namespace waybill::mysql {
 
 /// Returns a warning with advice if the payload column of the statements' table has that type.
-[[nodiscard]] std::optional<std::string> rounding_of(Statements& statements);
+[[nodiscard]] std::optional<std::string> json_rounding_warning(Statements& statements);
 
 /// Warns about the first appended event that loses digits. Thread-compatible.
 class DigitWatch {

@@ -1,3 +1,6 @@
+// Implements InitLease, a lock for `waybill init` that holds across all nodes of a Galera cluster. It is a metadata
+// entry that its holder keeps renewing.
+
 #include "mysql/mysql_init_lease.hpp"
 
 #include <random>
@@ -26,19 +29,19 @@ InitLease::InitLease(const MysqlOptions& options) : connection_(options) {
   acquire();
   const auto renew = [this](bool /*woken*/) {
     try {
-      (void)replace_by(new_lease_value());
+      (void)compare_and_swap(new_lease_value());
     } catch (const StorageError&) {
       // If the node is gone, `init` fails by itself.
     }
     return std::optional(kRenewInitLeaseEvery);
   };
-  renewal_.start(renew, kRenewInitLeaseEvery);
+  renewal_task_.start(renew, kRenewInitLeaseEvery);
 }
 
 InitLease::~InitLease() {
-  renewal_.end();
+  renewal_task_.end();
   try {
-    (void)replace_by("");
+    (void)compare_and_swap("");
   } catch (const StorageError&) {
     // The next `init` finds the lease abandoned.
   }
@@ -46,21 +49,21 @@ InitLease::~InitLease() {
 
 void InitLease::acquire() {
   for (int polls = 0, unchanged = 0; polls < kMaxInitLeasePolls; ++polls) {
-    const std::string before = std::exchange(seen_, read());
-    unchanged = seen_ == before ? unchanged + 1 : 0;
-    if ((seen_.empty() || unchanged >= kPollsUntilAbandoned) && replace_by(new_lease_value())) return;
+    const std::string before = std::exchange(last_seen_value_, read());
+    unchanged = last_seen_value_ == before ? unchanged + 1 : 0;
+    if ((last_seen_value_.empty() || unchanged >= kPollsUntilAbandoned) && compare_and_swap(new_lease_value())) return;
     std::this_thread::sleep_for(kInitLeasePollInterval);
   }
   refuse_second_init();
 }
 
-bool InitLease::replace_by(const std::string& value) try {
+bool InitLease::compare_and_swap(const std::string& value) try {
   remote::Transaction transaction(connection_);
   connection_.statements().add_note(notes::kInitLease, "");  // This locks the note, even a new one.
-  if (read() != seen_) return false;
+  if (read() != last_seen_value_) return false;
   connection_.statements().set_note(notes::kInitLease, value);
   transaction.commit_or_fail();
-  seen_ = value;
+  last_seen_value_ = value;
   return true;
 } catch (const StorageError& error) {
   if (error.code() != ErrorCode::busy) throw;

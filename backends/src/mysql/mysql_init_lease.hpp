@@ -21,13 +21,13 @@ class InitLease {
 
  private:
   void acquire();
-  /// Writes `value` if the note is still `seen_`, and returns whether it did.
-  bool replace_by(const std::string& value);
+  /// Writes `value` if the note is still `last_seen_value_`, and returns whether it did.
+  bool compare_and_swap(const std::string& value);
   [[nodiscard]] std::string read();
 
   Connection connection_;  ///< The lease has its own connection, since a statement of `init` may take hours.
-  std::string seen_;
-  PeriodicTask renewal_;
+  std::string last_seen_value_;
+  PeriodicTask renewal_task_;
 };
 
 [[noreturn]] void refuse_second_init();

@@ -103,7 +103,7 @@ std::vector<Finding> setup_findings(Connection& connection, backends::Table& tab
   findings.insert(findings.begin(), checked("writes", [&] { return writes_finding(connection); }));
   findings.push_back(checked("engine", [&] { return engine_finding(plain, table.upkeep().texts().table); }));
   findings.push_back(checked("payload", [&] {
-    return Finding{Level::ok, "payload", rounding_of(table.upkeep()).value_or("kept as written"), {}};
+    return Finding{Level::ok, "payload", json_rounding_warning(table.upkeep()).value_or("kept as written"), {}};
   }));
   return findings;
 }

@@ -1,3 +1,6 @@
+// Reads the columns and keys (the "shape") of Waybill's tables in MySQL or MariaDB, says what they should be, and
+// builds the statements that repair a table that differs.
+
 #include "mysql/mysql_shape.hpp"
 
 #include <array>

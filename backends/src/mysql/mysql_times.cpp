@@ -18,23 +18,23 @@ using backends::format_offset;
 
 Zone zone_or_utc(const std::string& name) { return backends::TimeZone::named(name.empty() ? "UTC" : name); }
 
-bool stays_fixed(const backends::TimeZone& zone, Timestamp now) {
+bool has_no_future_offset_changes(const backends::TimeZone& zone, Timestamp now) {
   return zone.changes().empty() || zone.changes().back().at < now;
 }
 
 /// Leaves out the tables that the application made, whose times are all in its own zone.
-std::vector<OwnTime> served_times(Statements& statements) {
-  std::vector<OwnTime> times = own_times(statements);
+std::vector<WaybillTimeColumn> waybill_made_time_columns(Statements& statements) {
+  std::vector<WaybillTimeColumn> times = own_times(statements);
   for (const char* table :
        {"biz_outbox_event", "biz_outbox_event_archive", "biz_message_event", "biz_message_event_archive"})
     if (applications_table(statements, table))
-      std::erase_if(times, [&](const OwnTime& time) { return time.table == table; });
+      std::erase_if(times, [&](const WaybillTimeColumn& time) { return time.table == table; });
   return times;
 }
 
 /// Returns the condition that waybill or a column default probably wrote this time. Such times have a fraction of a
 /// second, unlike NOW(), and are not in the future. `shift` is how far the new zone is ahead of `from`.
-std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Duration shift) {
+std::string written_by_waybill_sql(const WaybillTimeColumn& time, const backends::TimeZone& from, Duration shift) {
   const auto has_fraction = [](const std::string& column) { return "MICROSECOND(" + column + ") <> 0"; };
   const std::string claimed = time.table.starts_with("biz_outbox_event") ? "last_publish_time" : "last_handle_time";
   const std::string now = to_local_sql(from, "UTC_TIMESTAMP(6)");
@@ -55,10 +55,10 @@ std::string is_our_time(const OwnTime& time, const backends::TimeZone& from, Dur
 }
 
 /// Returns an assignment that converts waybill's own times. The others were written in the new zone all along.
-std::string time_moved(const OwnTime& time, const backends::TimeZone& from, const backends::TimeZone& to,
-                       Timestamp now) {
+std::string time_conversion_assignment(const WaybillTimeColumn& time, const backends::TimeZone& from,
+                                       const backends::TimeZone& to, Timestamp now) {
   const std::string column = quoted_name(time.column);
-  const std::string ours = is_our_time(time, from, to.offset_at(now) - from.offset_at(now));
+  const std::string ours = written_by_waybill_sql(time, from, to.offset_at(now) - from.offset_at(now));
   return column + " = COALESCE(IF(" + ours + ", " + to_local_sql(to, to_utc_sql(from, column)) + ", NULL), " + column +
          ")";
 }
@@ -77,9 +77,9 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   Statements statements(driver_of(connection.handle()));
   const Zone from = zone_or_utc(noted);
   std::map<std::string, std::string> assignments;  // By table. MySQL applies them from left to right.
-  for (const OwnTime& time : served_times(statements)) {
+  for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
     std::string& list = assignments[time.table];
-    list += (list.empty() ? "" : ", ") + time_moved(time, *from, to, connection.now());
+    list += (list.empty() ? "" : ", ") + time_conversion_assignment(time, *from, to, connection.now());
   }
   const bool has_marks = has_table(statements, "waybill_subscription_mark");
   Transaction transaction(connection);
@@ -99,7 +99,7 @@ std::string time_default_sql(const std::string& table, const std::string& column
                              Timestamp now) {
   const std::string seconds = std::to_string(zone.offset_at(now) / std::chrono::seconds{1});
   const std::string text = zone.is_utc() ? "(UTC_TIMESTAMP(6))"
-                           : stays_fixed(zone, now)
+                           : has_no_future_offset_changes(zone, now)
                                ? "(UTC_TIMESTAMP(6) + INTERVAL " + seconds + " SECOND)"
                                : to_local_sql(zone, "UTC_TIMESTAMP(6)", now, now + std::chrono::years{25});
   return backends::render_sql(sql::mysql::set_time_default,
@@ -109,8 +109,8 @@ std::string time_default_sql(const std::string& table, const std::string& column
 void set_time_defaults(Connection& connection, Timestamp now) {
   Statements& statements = connection.statements();
   const Zone zone = statements.driver().own_zone ? statements.driver().own_zone : zone_or_utc("");
-  const bool is_fixed = stays_fixed(*zone, now);
-  for (const OwnTime& time : served_times(statements)) {
+  const bool is_fixed = has_no_future_offset_changes(*zone, now);
+  for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
     if (time.default_text.empty()) continue;
     const bool was_fixed = time.default_text.find("elt(") == std::string::npos;
     if (is_fixed && was_fixed && offset_of_default(statements, time) == zone->offset_at(now)) continue;
@@ -135,7 +135,7 @@ class ServerTimes final : public backends::StoreTimes {
       throw ConfigError("time_zone=" + asked->name() + ": '" + store_.options().database + "' keeps its times in " +
                         *noted + "; leave the option out, or change the zone with `waybill init`");
     if (mode == OpenMode::read_only) return;
-    if (moves) move_to(*noted, *asked);
+    if (moves) convert_tables_to_zone(*noted, *asked);
     if (moves || mode == OpenMode::create) set_defaults(mode);
   }
 
@@ -158,7 +158,7 @@ class ServerTimes final : public backends::StoreTimes {
   std::vector<Finding> findings() override {
     if (!is_ours_) return {};
     const Duration offset = own_zone()->offset_at(store_.now_in_transaction());
-    for (const OwnTime& time : own_times(base())) {
+    for (const WaybillTimeColumn& time : own_times(base())) {
       if (time.default_text.empty() || time.column != "create_time") continue;
       if (const Duration given = offset_of_default(base(), time); given != offset)
         return {{Finding::Level::warning, "time-defaults",
@@ -182,18 +182,18 @@ class ServerTimes final : public backends::StoreTimes {
   [[nodiscard]] Statements& base() const { return store_.connection().statements(); }
   [[nodiscard]] const backends::Driver& driver() const { return base().driver(); }
   [[nodiscard]] Zone own_zone() const { return driver().own_zone ? driver().own_zone : zone_or_utc(""); }
-  void say(LogLevel level, const std::string& what) const {
+  void log_message(LogLevel level, const std::string& what) const {
     if (store_.options().log) store_.options().log(level, what);
   }
 
-  void move_to(const std::string& noted, const backends::TimeZone& to) {
+  void convert_tables_to_zone(const std::string& noted, const backends::TimeZone& to) {
     constexpr int kMostTries = 3;
     // The conversion reads every row.
     const MysqlOptions patient = remote::patient(store_.options(), std::chrono::hours{24});
     for (int tries = 1;; ++tries) {
       try {
         Connection connection(patient);
-        if (move_tables(connection, noted, to)) say(LogLevel::info, "moved " + move_in_words(noted, to));
+        if (move_tables(connection, noted, to)) log_message(LogLevel::info, "moved " + move_in_words(noted, to));
         return follow_zone();
       } catch (const StorageError& error) {
         if (error.code() == ErrorCode::busy && tries < kMostTries) continue;
@@ -209,8 +209,9 @@ class ServerTimes final : public backends::StoreTimes {
       store_.guarded("set the defaults of times", [&] { set_time_defaults(store_.connection(), now); });
     } catch (const StorageError& error) {
       if (mode == OpenMode::create) throw;
-      say(LogLevel::warning, error.what() + std::string("; until `waybill init` has run with this URL, an INSERT "
-                                                        "without create_time gets a wrong one"));
+      log_message(LogLevel::warning,
+                  error.what() + std::string("; until `waybill init` has run with this URL, an INSERT "
+                                             "without create_time gets a wrong one"));
     }
   }
 

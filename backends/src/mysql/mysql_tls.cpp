@@ -1,3 +1,5 @@
+// Applies the URL option `tls=` to a MySQL connection, in MariaDB's Connector/C as well as in Oracle's client library.
+
 #include "mysql/mysql_tls.hpp"
 
 #include <array>

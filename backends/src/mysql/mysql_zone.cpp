@@ -1,3 +1,6 @@
+// Lets Waybill's tables in MySQL keep their times in a zone other than UTC. The queries are written for UTC, and this
+// file rewrites them for the table's zone when they are prepared.
+
 #include "mysql/mysql_zone.hpp"
 
 #include <algorithm>
@@ -20,7 +23,7 @@ std::string datetime_literal(Timestamp time) {
 }
 
 /// Returns SQL for TimeZone::to_steady(). It covers the next ten years, which no connection outlives.
-std::string steady_sql(const TimeZone& zone, const std::string& time, Timestamp now) {
+std::string to_steady_time_sql(const TimeZone& zone, const std::string& time, Timestamp now) {
   const auto moved = [&](Duration offset) {
     return time + " + INTERVAL " + std::to_string(offset / std::chrono::seconds{1}) + " SECOND";
   };
@@ -45,9 +48,9 @@ std::string steady_sql(const TimeZone& zone, const std::string& time, Timestamp 
 /// with a time; all other times pass through Statement. Of phrases that begin alike, the longer comes first.
 ZoneRewrites rewrites_for_zone(const TimeZone& zone, Timestamp now) {
   return {{"UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND",
-           "(SELECT " + steady_sql(zone, "ahead", now) +
+           "(SELECT " + to_steady_time_sql(zone, "ahead", now) +
                " FROM (SELECT utc_timestamp(6) + INTERVAL ? MICROSECOND AS ahead) AS bound)"},
-          {"UTC_TIMESTAMP(6)", steady_sql(zone, "utc_timestamp(6)", now)},
+          {"UTC_TIMESTAMP(6)", to_steady_time_sql(zone, "utc_timestamp(6)", now)},
           {"TO_DAYS(create_time)", "TO_DAYS(" + to_utc_sql(zone, "create_time") + ")"},
           {"'1970-01-01', last_publish_time", "'1970-01-01', " + to_utc_sql(zone, "last_publish_time")}};
 }
@@ -60,7 +63,7 @@ std::string with_rewrites(std::string sql, const ZoneRewrites& phrases) {
 
 /// A user who has rights on the events alone still sees their columns, whose defaults tell whether they are in UTC.
 void require_utc_defaults(Statements& statements) {
-  for (const OwnTime& time : own_times(statements))
+  for (const WaybillTimeColumn& time : own_times(statements))
     if (!time.default_text.empty() && offset_of_default(statements, time) != Duration{0})
       throw StorageError(ErrorCode::denied,
                          "the events of this database are not in UTC, and this user may not read their zone; GRANT "
@@ -109,17 +112,17 @@ std::string move_in_words(const std::string& noted, const TimeZone& to) {
          " to " + to.name();
 }
 
-std::vector<OwnTime> own_times(Statements& statements) {
+std::vector<WaybillTimeColumn> own_times(Statements& statements) {
   return rows_of(statements.get(sql::mysql::own_times), [](const Statement& row) {
     const std::string_view text = row.text(2);
     const bool is_ours =
         text.find("utc_timestamp(6)") != std::string_view::npos &&
         text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_ (),+-") == std::string_view::npos;
-    return OwnTime{std::string(row.text(0)), std::string(row.text(1)), std::string(is_ours ? text : "")};
+    return WaybillTimeColumn{std::string(row.text(0)), std::string(row.text(1)), std::string(is_ours ? text : "")};
   });
 }
 
-Duration offset_of_default(Statements& statements, const OwnTime& time) {
+Duration offset_of_default(Statements& statements, const WaybillTimeColumn& time) {
   const auto ask = statements.prepare(sql::mysql::default_offset, {{"default", time.default_text}});
   return std::chrono::seconds{first_integer(*ask).value_or(0)};
 }

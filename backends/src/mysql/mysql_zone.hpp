@@ -30,13 +30,13 @@ using Zone = std::shared_ptr<const backends::TimeZone>;
 [[nodiscard]] std::string move_in_words(const std::string& noted, const backends::TimeZone& to);
 
 /// A DATETIME column of waybill's tables of events.
-struct OwnTime {
+struct WaybillTimeColumn {
   std::string table;
   std::string column;
   std::string default_text;  ///< Empty unless it is waybill's default, which ignores the writer's session.
 };
-[[nodiscard]] std::vector<OwnTime> own_times(Statements& statements);
+[[nodiscard]] std::vector<WaybillTimeColumn> own_times(Statements& statements);
 /// Returns the UTC offset of the times that the column's default produces now.
-[[nodiscard]] Duration offset_of_default(Statements& statements, const OwnTime& time);
+[[nodiscard]] Duration offset_of_default(Statements& statements, const WaybillTimeColumn& time);
 
 }  // namespace waybill::mysql

@@ -1,3 +1,6 @@
+// Makes sure that a PostgreSQL role reaches the right tables and sees all of their rows. A wrong search_path or
+// row-level security raises no error, and would leave events undelivered.
+
 #include "postgres/postgres_access.hpp"
 
 #include "remote/remote_rights.hpp"

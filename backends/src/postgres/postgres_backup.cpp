@@ -151,7 +151,7 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
         has_forgotten_ids = first_integer(*statements.driver().prepare(raise)) || has_forgotten_ids;
     if (line.starts_with(postgres::kDelete)) statements.driver().execute(line, "restore");
   });
-  note_restore(statements, copier.connection.now(), taken);
+  record_restore(statements, copier.connection.now(), taken);
   if (has_forgotten_ids) backends::renumber_lost_keys(statements, copier.connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
   copier.connection.commit();

@@ -28,7 +28,7 @@ void refresh_floors(Store& store) {
   if (store.table().traits().other_writers) store.connection().floors().refresh(store.rows());
 }
 
-bool may_go_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+bool can_use_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const auto is_plain = [&](const Settlement& one) {
     const Token& first = settlements.front().token;
     return one.command == Command::succeed && one.token.version == first.version && one.token.owner == first.owner &&
@@ -56,7 +56,7 @@ std::optional<ClaimResult> read_claimed(Statement& claim, const ClaimRequest& re
   return result;
 }
 
-DirectResult run_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+DirectResult run_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   auto& settle = static_cast<Prepared&>(store.rows().get(sql::postgres::settle_successes));
   auto& claim = static_cast<Prepared&>(store.rows().get(sql::postgres::claim_new));
   std::vector<Request*> requests;
@@ -103,16 +103,16 @@ DirectResult after_lost_answer(Store& store, std::span<const Settlement> settlem
 
 /// Updates the state that a claim by the general code would have: the turn count, the change tokens and the server's
 /// time.
-void note_direct(Store& store, const ClaimRequest& request, const ClaimResult& result) {
-  store.scanner().count_turn();
-  remote::Store::Memory& memory = store.memory();
-  memory.short_claim = result.events.size() < request.limit && !result.more;
+void update_state_after_direct_claim(Store& store, const ClaimRequest& request, const ClaimResult& result) {
+  store.scanner().count_external_claim();
+  remote::Store::StateBetweenCalls& memory = store.memory();
+  memory.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
   if (result.events.empty()) return;
   if (memory.change_tokens) memory.change_tokens->due = 0;
   remote::follow_server_time(store, result);
 }
 
-DirectResult try_direct(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+DirectResult try_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const char* doing = settlements.empty() ? "claim" : "exchange";
   Store::DirectClaims& state = store.direct_claims();
   Timestamp since{};
@@ -120,11 +120,11 @@ DirectResult try_direct(Store& store, std::span<const Settlement> settlements, c
     if (std::exchange(state.full_scan, request.full_scan) != request.full_scan)
       store.connection().floors().sweep_soon();
     refresh_floors(store);
-    if (!may_go_direct(store, settlements, request)) return DirectResult{};
+    if (!can_use_direct_claim(store, settlements, request)) return DirectResult{};
     since = std::max(state.last_claim, store.connection().now() - kClockTolerance);
-    DirectResult done = run_direct(store, settlements, request);
+    DirectResult done = run_direct_claim(store, settlements, request);
     state.skipped = state.pause = done.claimed ? 0 : std::min(2 * state.pause + 1, kLongestPause);
-    if (done.claimed) note_direct(store, request, *done.claimed);
+    if (done.claimed) update_state_after_direct_claim(store, request, *done.claimed);
     return done;
   };
   try {
@@ -137,7 +137,7 @@ DirectResult try_direct(Store& store, std::span<const Settlement> settlements, c
 }  // namespace
 
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
-  DirectResult done = try_direct(store, settlements, request);
+  DirectResult done = try_direct_claim(store, settlements, request);
   ExchangeResult result;
   if (done.settled.size() != settlements.size())
     result = remote::exchange_events(store, settlements, request);

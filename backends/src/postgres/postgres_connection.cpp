@@ -1,3 +1,6 @@
+// Opens one of Waybill's own connections to PostgreSQL, sets up its session, and listens for the notifications that
+// announce commits.
+
 #include "postgres/postgres_connection.hpp"
 
 #include <algorithm>
@@ -92,7 +95,7 @@ Connection::Connection(const PostgresOptions& options)
     : remote::Connection(options.clock),
       handle_(connect_to(options), PQfinish),
       statements_([&] {
-        backends::Driver driver = driver_of(pipeline_, values_);
+        backends::Driver driver = driver_of(pipeline_, session_values_);
         driver.writers_zone = backends::TimeZone::named(options.time_zone);
         return driver;
       }()),
@@ -122,7 +125,7 @@ void Connection::set_session(const PostgresOptions& options) {
   std::vector settings{
       render(sql::postgres::set_session, {{"local", local}, {"lock_wait", lock_wait}, {"timeout", limit}}),
       planner(false, local)};
-  values_.schema = schema_prefix(options.schema);
+  session_values_.schema = schema_prefix(options.schema);
   if (!options.schema.empty()) settings.push_back(search_path_sql(options, is_pooled_));
   if (is_pooled_)
     session.settings = std::move(settings);
@@ -157,8 +160,9 @@ void Connection::listen() {
   const auto holder = first_integer(statements_.get(sql::postgres::take_wake_lock).add(*watched_oid_));
   has_wake_lock_ = holder == 2;
   // Most writers commit within moments. Each try in vain doubles the pause, which the store limits.
-  const Duration pause = std::min<Duration>(2 * next_try_.value_or(Duration{500}), std::chrono::seconds{1});
-  next_try_ = holder == 0 ? std::optional(pause) : std::nullopt;
+  const Duration pause =
+      std::min<Duration>(2 * wake_lock_retry_delay_.value_or(Duration{500}), std::chrono::seconds{1});
+  wake_lock_retry_delay_ = holder == 0 ? std::optional(pause) : std::nullopt;
 }
 
 void Connection::stop_listening() {
@@ -167,7 +171,7 @@ void Connection::stop_listening() {
 
 Connection::Listening Connection::listening() noexcept {
   if (watched_oid_.value_or(0) == 0) return {};
-  return {PQsocket(handle()), pipeline_.was_notified() ? Duration{0} : next_try_};
+  return {PQsocket(handle()), pipeline_.was_notified() ? Duration{0} : wake_lock_retry_delay_};
 }
 
 std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch) {

@@ -22,7 +22,7 @@ class Connection final : public remote::Connection {
 
   [[nodiscard]] PGconn* handle() const noexcept { return handle_.get(); }
   [[nodiscard]] Pipeline& pipeline() noexcept { return pipeline_; }
-  [[nodiscard]] Floors& floors() noexcept { return floors_; }
+  [[nodiscard]] ClaimScanFloors& floors() noexcept { return floors_; }
   /// Returns true behind a pooler, where nothing may be left in the session.
   [[nodiscard]] bool is_pooled() const noexcept { return is_pooled_; }
   /// Throws StorageError `schema` unless claims can read the columns of biz_outbox_event. It looks once, because the
@@ -48,9 +48,9 @@ class Connection final : public remote::Connection {
 
   std::unique_ptr<PGconn, decltype(&PQfinish)> handle_;
   Pipeline pipeline_{handle_.get()};
-  SessionValues values_{clock()};
+  SessionValues session_values_{clock()};
   Statements statements_;
-  Floors floors_{values_};
+  ClaimScanFloors floors_{session_values_};
   bool is_pooled_{false};
   bool has_readable_columns_{false};
   std::string watched_table_;
@@ -58,7 +58,7 @@ class Connection final : public remote::Connection {
   std::optional<std::int64_t> watched_oid_;
   bool has_wake_lock_{false};
   /// The pause before the next try for the wake lock. It is set while an open writer prevents getting the lock.
-  std::optional<Duration> next_try_;
+  std::optional<Duration> wake_lock_retry_delay_;
 };
 
 }  // namespace waybill::postgres

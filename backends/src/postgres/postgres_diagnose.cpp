@@ -1,4 +1,5 @@
-// `waybill doctor` for PostgreSQL.
+// The checks that `waybill doctor` runs on a PostgreSQL store, such as those of its SQL functions, its role, and the
+// notifications that wake a relay.
 
 #include "postgres/postgres_diagnose.hpp"
 

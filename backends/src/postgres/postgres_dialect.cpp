@@ -1,5 +1,12 @@
-// The waybill_…() functions of this SQL are in sql/postgres/queries/adopted.sql. Types have the names that
-// `table_columns` gives them.
+// Generates the SQL fragments with which Waybill reads and writes an application's existing table in PostgreSQL.
+// common/dialect.hpp says what each method must return.
+//
+// Much of this SQL is long for one reason: a failed cast of one row's value would fail the statement for all rows. So
+// casts are guarded by a CASE that first tests the value. `(SELECT … FROM (SELECT value AS name OFFSET 0))` gives a
+// value a name, and OFFSET 0 keeps the planner from inlining it at each use.
+//
+// waybill_utf8() and waybill_json() are defined in sql/postgres/queries/adopted.sql, and return NULL for input that is
+// not UTF-8 or not JSON. Column::type has the names that the query `table_columns` reports.
 
 #include "postgres/postgres_dialect.hpp"
 
@@ -21,11 +28,11 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
       : ServerColumnTimes(statements, model, facts, {.zoneless = "TIMESTAMP", .absolute = "TIMESTAMPTZ"}) {
     if (!needs_zone()) return;
     const std::string name = zone_ ? zone_->name() : server_zone_;
-    // As a text, an offset would count westwards.
+    // PostgreSQL reads an offset in a text by the POSIX rule, where + is west of UTC. An INTERVAL has the usual sign.
     if (name.starts_with('+') || name.starts_with('-'))
-      at_zone_ = " AT TIME ZONE INTERVAL '" + name + "'";
+      at_time_zone_clause_ = " AT TIME ZONE INTERVAL '" + name + "'";
     else
-      at_zone_ =
+      at_time_zone_clause_ =
           " AT TIME ZONE " +
           backends::enclosed(name.empty() ? first_text(statements.named("server_zone")).value_or("UTC") : name, '\'');
   }
@@ -36,43 +43,48 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
     if (holds_counts(column(name))) {
       const std::string count = "CAST(" + value + " AS bigint)";
       return "(TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * CASE WHEN " + value + " < 0 THEN 0 ELSE " +
-             by_unit(value, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + " END)";
+             sql_by_time_unit(value, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + " END)";
     }
-    const bool moves = is_zoneless(column(name));
+    const bool needs_zone_clause = is_zoneless(column(name));
     const std::string last = "'9999-12-31 23:59:59.999999Z'";
-    return "CASE WHEN " + value + " < '0001-01-0" + (moves ? "2" : "1") + "' THEN '0001-01-01Z' WHEN " + value + " > " +
-           (moves ? "'9999-12-31'" : last) + " THEN " + last + " ELSE " + value + (moves ? at_zone_ : "") + " END";
+    return "CASE WHEN " + value + " < '0001-01-0" + (needs_zone_clause ? "2" : "1") + "' THEN '0001-01-01Z' WHEN " +
+           value + " > " + (needs_zone_clause ? "'9999-12-31'" : last) + " THEN " + last + " ELSE " + value +
+           (needs_zone_clause ? at_time_zone_clause_ : "") + " END";
   }
 
+  // Parses a text as a time, or gives NULL. The text may be a count since 1970, whose unit follows from its magnitude,
+  // an ISO time with an offset, or an ISO time without one, which is read in the table's zone.
   std::string read_text(const std::string& text) const override {
     const std::string count = "CAST(waybill_text AS numeric)";
-    const std::string counted = "TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * round(" +
-                                by_unit(count, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) +
-                                ")";
+    const std::string counted =
+        "TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * round(" +
+        sql_by_time_unit(count, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + ")";
     return "(SELECT CASE WHEN length(waybill_text) > 40 THEN NULL WHEN waybill_text ~ " +
            std::string(backends::kCountPattern) + " THEN CASE WHEN " + count + " < 9223372036854775807 THEN " +
            counted + " END WHEN waybill_text !~ " + backends::iso_time_pattern() + " THEN NULL WHEN waybill_text ~ " +
            backends::kOffsetPattern + " THEN CAST(waybill_text AS timestamptz) ELSE CAST(waybill_text AS timestamp)" +
-           at_zone_ + " END FROM (SELECT " + text + " AS waybill_text OFFSET 0) AS waybill_given)";
+           at_time_zone_clause_ + " END FROM (SELECT " + text + " AS waybill_text OFFSET 0) AS waybill_given)";
   }
 
+  // Converts a time to what the column stores. A bigint column gets a count since 1970 in the unit of a sample of the
+  // table's times, and a smaller integer column gets seconds.
   std::string written(std::string_view name, const std::string& value) const override {
     const std::string time = "CAST(" + value + " AS timestamptz)";
-    if (!holds_counts(column(name))) return is_zoneless(column(name)) ? time + at_zone_ : time;
+    if (!holds_counts(column(name))) return is_zoneless(column(name)) ? time + at_time_zone_clause_ : time;
     const std::string seconds = "GREATEST(waybill_micros / 1000000, 0)";
     std::string count = "LEAST(" + seconds + ", 2147483647)";
     // Before 1973, only seconds can be recognised by their magnitude.
     if (column(name).type == "bigint")
       count = "CASE WHEN waybill_micros < 100000000000000 THEN " + seconds + " ELSE " +
-              by_unit(sample_of(name, value != "?"), {seconds, "waybill_micros / 1000", "waybill_micros",
-                                                      "LEAST(waybill_micros, 9223372036854775) * 1000"}) +
+              sql_by_time_unit(sample_of(name, value != "?"), {seconds, "waybill_micros / 1000", "waybill_micros",
+                                                               "LEAST(waybill_micros, 9223372036854775) * 1000"}) +
               " END";
     return "(SELECT " + count + " FROM CAST(EXTRACT(epoch FROM " + time +
            ") * 1000000 AS bigint) AS waybill_micros WHERE waybill_micros IS NOT NULL)";
   }
 
  private:
-  std::string at_zone_;
+  std::string at_time_zone_clause_;
 };
 
 class PostgresDialect final : public backends::Dialect {
@@ -119,6 +131,7 @@ class PostgresDialect final : public backends::Dialect {
       return "CAST('" + value + "' AS " + column.definition + ")";
     return is_text ? "'" + value + "'" : value;
   }
+  // Copies the filter word by word, keeping quoted parts whole, and quotes each column name that follows `t.`.
   std::string filter_on(const TableFacts& facts, const std::string& filter) const override {
     const auto is_in_name = [](unsigned char c) { return c >= 0x80 || c == '_' || std::isalnum(c) != 0; };
     std::string result;
@@ -142,7 +155,7 @@ class PostgresDialect final : public backends::Dialect {
   std::string hex_of(const std::string& text) const override {
     return "encode(convert_to(" + text + ", 'UTF8'), 'hex')";
   }
-  std::string unicode(const std::string& text) const override { return text_of(text); }
+  std::string as_comparable_text(const std::string& text) const override { return text_of(text); }
   std::string clipped(const std::string& text) const override {
     return "left(" + text + ", " + std::to_string(backends::kKeptChars) + ")";
   }
@@ -153,14 +166,15 @@ class PostgresDialect final : public backends::Dialect {
   }
 
   bool may_hold_bytes(const Column& column) const override { return column.type == "bytea"; }
-  bool may_be_long(const Column& column) const override {
+  bool may_exceed_kept_length(const Column& column) const override {
     return column.max_chars == 0 && column.type != "uuid" && !is_integer(column) && !column.type.starts_with("enum(");
   }
-  bool is_text_in_updates(const Column& /*column*/) const override { return true; }
+  bool can_read_text_in_update(const Column& /*column*/) const override { return true; }
   std::string is_utf8(const Column& column) const override {
     return "(" + in_row(column) + " IS NULL OR " + decoded(column) + " IS NOT NULL)";
   }
-  std::string is_int(const Column& column) const override {
+  // The text must look like a whole number before it is cast, and its range is then checked as a numeric.
+  std::string is_int32_condition(const Column& column) const override {
     if (column.type == "integer" || column.type == "smallint") return {};
     if (column.type == "bool") return "(" + as_int(column) + " IN (0, 1))";
     const std::string text = text_of(in_row(column));
@@ -171,6 +185,8 @@ class PostgresDialect final : public backends::Dialect {
     return "CAST(" + (column.type == "bool" ? in_row(column) : "CAST(" + text_of(in_row(column)) + " AS numeric)") +
            " AS integer)";
   }
+  // Sixteen bytes are shown as a UUID if they are not UTF-8, or have a byte below 0x20. Other bytes are decoded as
+  // UTF-8, or else shown in hexadecimal.
   std::string as_text(const Column& column) const override {
     if (!may_hold_bytes(column)) return text_of(in_row(column));
     const std::string hex = "encode(" + in_row(column) + ", 'hex')";
@@ -178,11 +194,11 @@ class PostgresDialect final : public backends::Dialect {
                    " ~ '^(..)*[01]') THEN CAST(CAST(" + hex + " AS uuid) AS text) ELSE COALESCE(" + decoded(column) +
                    ", '0x' || " + hex + ") END");
   }
-  std::string as_raw(const std::string& front, const Column& column) const override {
+  std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const auto in_hex = [](const std::string& bytes) {
       return letter_sql(RawKind::hex_bytes) + " || encode(" + bytes + ", 'hex')";
     };
-    // A migration may make the column binary beside a running relay.
+    // A migration may make the column binary while a relay is running.
     const std::string value = may_hold_bytes(column) ? in_hex(in_row(column))
                                                      : in_hex(bytes_or_null(in_row(column))) + ", " +
                                                            letter_sql(RawKind::text) + " || " + text_of(in_row(column));
@@ -212,7 +228,7 @@ class PostgresDialect final : public backends::Dialect {
            "FROM (SELECT " +
            json + " AS waybill_part OFFSET 0) AS waybill_found)";
   }
-  std::string is_stored_integer(const Column& column) const override {
+  std::string stored_integer_condition(const Column& column) const override {
     return is_integer(column) ? in_row(column) + " IS NOT NULL" : "";
   }
   std::string as_parameter(const Column& column) const override { return text_of(in_row(column)); }
@@ -270,13 +286,14 @@ class PostgresDialect final : public backends::Dialect {
   }
   std::string indexed(const Column& copy) const override { return quoted(copy.name); }
   // The trigger keeps this SQL while the value's type changes.
-  std::string as_copy(const std::string& value, const Column& copy) const override {
+  std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     const std::string text = "CAST(" + value + " AS text)";
     if (may_hold_bytes(copy)) return "COALESCE(" + bytes_or_null(value) + ", convert_to(" + text + ", 'UTF8'))";
     if (copy.type != "text") return value;
     return "COALESCE(convert_from(" + bytes_or_null(value) + ", 'UTF8'), " + text + ") COLLATE \"default\"";
   }
-  std::string is_original(const Column& original, const Column& copy) const override {
+  // Where the types differ, the copy's value is converted to the original's type, never the other way round.
+  std::string matches_copy_condition(const Column& original, const Column& copy) const override {
     const std::string value = "c." + quoted(copy.name);
     if (copy.type == original.type || (is_integer(copy) && is_integer(original)))
       return in_row(original) + " = " + value;

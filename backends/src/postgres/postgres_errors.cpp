@@ -1,3 +1,6 @@
+// Translates the errors of PostgreSQL and libpq, by their SQLSTATE, into ServerError, whose code tells the caller what
+// to do next.
+
 #include "postgres/postgres_errors.hpp"
 
 #include <algorithm>
@@ -6,7 +9,7 @@
 namespace waybill::postgres {
 namespace {
 
-struct Meaning {
+struct SqlStateMeaning {
   std::string_view start;  ///< The SQLSTATE, or its class.
   ErrorCode code;
   std::string_view advice;
@@ -15,7 +18,7 @@ struct Meaning {
 
 constexpr std::string_view kRunInit = "run `waybill init`, then `waybill doctor`";
 // The first row that matches counts.
-constexpr std::array<Meaning, 19> kMeanings{{
+constexpr std::array<SqlStateMeaning, 19> kMeanings{{
     {"40", ErrorCode::busy, "another transaction was in the way; try again"},
     {"55P03", ErrorCode::busy, "another session holds the lock; try again"},
     {"57014", ErrorCode::busy, "raise timeout= in the store's URL if the statement needs longer"},
@@ -61,12 +64,12 @@ ServerError error_of(const PGresult* result) {
   // The server or a pooler ends the session with these, at any point of a commit.
   if (state.starts_with("08") || state.starts_with("57P")) return lost_connection(message);
   const auto* found = std::find_if(kMeanings.begin(), kMeanings.end(),
-                                   [&](const Meaning& one) { return state.starts_with(one.start); });
+                                   [&](const SqlStateMeaning& one) { return state.starts_with(one.start); });
   // A trigger may raise any SQLSTATE.
   const char* source = PQresultErrorField(result, PG_DIAG_SOURCE_FUNCTION);
   const bool was_raised = source != nullptr && std::string_view(source) == "exec_stmt_raise";
-  const Meaning other{state, was_raised ? ErrorCode::invalid : ErrorCode::unavailable, ""};
-  const Meaning meaning = found != kMeanings.end() ? *found : other;
+  const SqlStateMeaning other{state, was_raised ? ErrorCode::invalid : ErrorCode::unavailable, ""};
+  const SqlStateMeaning meaning = found != kMeanings.end() ? *found : other;
   std::string text = one_line(message) + " [" + std::string(state) + "]";
   if (!meaning.advice.empty()) text.append(" (").append(meaning.advice).append(")");
   return {meaning.code,

@@ -1,3 +1,7 @@
+// Keeps the index scans of a claim short on PostgreSQL, where settled events leave dead entries at the start of the
+// indexes until a vacuum. The scans start at a "floor": an id below which no event is waiting. An occasional "sweep"
+// from the very start finds rows that have appeared below it.
+
 #include "postgres/postgres_floors.hpp"
 
 #include <algorithm>
@@ -15,47 +19,49 @@ constexpr std::uint64_t kFewestIds = 10'000;
 
 }  // namespace
 
-Floors::Floors(SessionValues& values)
-    : values_(values),
-      refreshes_({0, kRefreshEvery, kRefreshEvery}, stopwatch_of(values.clock)),
-      sweeps_(kSweepPacing, stopwatch_of(values.clock)) {}
+ClaimScanFloors::ClaimScanFloors(SessionValues& values)
+    : session_values_(values),
+      refresh_pacer_({0, kRefreshEvery, kRefreshEvery}, stopwatch_of(values.clock)),
+      sweep_pacer_(kSweepPacing, stopwatch_of(values.clock)) {}
 
-void Floors::refresh(Statements& statements) {
-  const bool sweeps = sweeps_.is_due();
-  if (!sweeps && !refreshes_.is_due()) return apply();
-  sweeps_.begin();
+void ClaimScanFloors::refresh(Statements& statements) {
+  const bool sweeps = sweep_pacer_.is_due();
+  if (!sweeps && !refresh_pacer_.is_due()) return apply();
+  sweep_pacer_.begin();
   const Query facts(statements.get(sql::postgres::floor_facts).add(sweeps ? kLowestId : new_floor_, sweeps));
   (void)facts->next();
   const auto id_or = [&](int column, std::int64_t none) {
     return facts->is_null(column) ? none : facts->integer(column);
   };
-  if (!facts->is_null(2)) lowest_seen_ = std::min(facts->integer(2), lowest_seen_.value_or(facts->integer(2)));
-  const std::int64_t highest = id_or(3, awaited_);
-  const bool is_large = lowest_seen_ && highest >= *lowest_seen_ &&
-                        static_cast<std::uint64_t>(highest) - static_cast<std::uint64_t>(*lowest_seen_) >= kFewestIds;
-  // `complete_` is from before this statement's snapshot, which therefore shows all rows up to it.
-  const std::int64_t floor = is_large ? std::min(id_or(0, complete_), complete_) : kLowestId;
+  if (!facts->is_null(2)) lowest_seen_id_ = std::min(facts->integer(2), lowest_seen_id_.value_or(facts->integer(2)));
+  const std::int64_t highest = id_or(3, awaited_up_to_id_);
+  const bool is_large =
+      lowest_seen_id_ && highest >= *lowest_seen_id_ &&
+      static_cast<std::uint64_t>(highest) - static_cast<std::uint64_t>(*lowest_seen_id_) >= kFewestIds;
+  // `committed_up_to_id_` is from before this statement's snapshot, which therefore shows all rows up to it.
+  const std::int64_t floor = is_large ? std::min(id_or(0, committed_up_to_id_), committed_up_to_id_) : kLowestId;
   // Between sweeps, it is not known what has become of unsettled events below the floor of the new ones.
   if (sweeps || open_floor_ == new_floor_) open_floor_ = std::min(floor, id_or(1, floor));
   new_floor_ = floor;
   apply();
   follow_writers(highest, facts->text(4));
-  if (sweeps) sweeps_.end();
-  refreshes_.pause_for(is_large ? kRefreshEvery : sweeps_.left());
+  if (sweeps) sweep_pacer_.end();
+  refresh_pacer_.pause_for(is_large ? kRefreshEvery : sweep_pacer_.left());
 }
 
-void Floors::apply() noexcept {
-  values_.new_floor = new_floor_;
-  values_.open_floor = open_floor_;
+void ClaimScanFloors::apply() noexcept {
+  session_values_.new_floor = new_floor_;
+  session_values_.open_floor = open_floor_;
 }
 
 // A writer locks the table or its sequence before it draws an id, and until its commit is visible.
-void Floors::follow_writers(std::int64_t highest, std::string_view writers) {
+void ClaimScanFloors::follow_writers(std::int64_t highest, std::string_view writers) {
   const std::vector<std::string> open = backends::split_at(writers, " ");
-  if (std::any_of(open.begin(), open.end(), [&](const std::string& one) { return writers_.contains(one); })) return;
-  complete_ = open.empty() ? highest : awaited_;
-  awaited_ = highest;
-  writers_ = {open.begin(), open.end()};
+  if (std::any_of(open.begin(), open.end(), [&](const std::string& one) { return awaited_writers_.contains(one); }))
+    return;
+  committed_up_to_id_ = open.empty() ? highest : awaited_up_to_id_;
+  awaited_up_to_id_ = highest;
+  awaited_writers_ = {open.begin(), open.end()};
 }
 
 }  // namespace waybill::postgres

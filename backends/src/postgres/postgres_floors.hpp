@@ -19,29 +19,29 @@ namespace waybill::postgres {
 /// when a higher id was visible. Rows can still appear below the floor, if a writer supplies its own id or a status is
 /// set by hand. A paced sweep from the start finds those. So a floor is only a hint, and no check of ordering may use
 /// it.
-class Floors {
+class ClaimScanFloors {
  public:
-  explicit Floors(SessionValues& values);
+  explicit ClaimScanFloors(SessionValues& values);
 
   /// Call it before a claim, outside of a transaction.
   void refresh(Statements& statements);
-  void sweep_soon() noexcept { sweeps_.make_due(); }
+  void sweep_soon() noexcept { sweep_pacer_.make_due(); }
   /// Makes all scans begin at the front, until apply() or refresh().
-  void suspend() noexcept { values_.new_floor = values_.open_floor = kLowestId; }
+  void suspend() noexcept { session_values_.new_floor = session_values_.open_floor = kLowestId; }
   void apply() noexcept;
 
  private:
   void follow_writers(std::int64_t highest, std::string_view writers);
 
-  SessionValues& values_;
+  SessionValues& session_values_;
   std::int64_t new_floor_{kLowestId};
   std::int64_t open_floor_{kLowestId};
-  std::optional<std::int64_t> lowest_seen_;
-  std::int64_t complete_{kLowestId};  ///< All rows up to this id are committed or rolled back.
-  std::int64_t awaited_{kLowestId};   ///< That holds for this id, too, once `writers_` have ended.
-  std::set<std::string> writers_;
-  Pacer refreshes_;
-  Pacer sweeps_;
+  std::optional<std::int64_t> lowest_seen_id_;
+  std::int64_t committed_up_to_id_{kLowestId};  ///< All rows up to this id are committed or rolled back.
+  std::int64_t awaited_up_to_id_{kLowestId};    ///< That holds for this id, too, once `awaited_writers_` have ended.
+  std::set<std::string> awaited_writers_;
+  Pacer refresh_pacer_;
+  Pacer sweep_pacer_;
 };
 
 }  // namespace waybill::postgres

@@ -1,3 +1,6 @@
+// Implements Pipeline, which sends several statements over a libpq connection in one round trip, and reads their
+// results.
+
 #include "postgres/postgres_pipeline.hpp"
 
 #include <poll.h>
@@ -20,14 +23,14 @@ constexpr milliseconds kLongestPoll = std::chrono::hours{1};
 
 void Pipeline::throw_lost_connection(const std::string& why) {
   // The server may have said why before it hung up.
-  lost_ = lost_connection(error_ ? std::string_view(error_->what()) : why);
-  if (error_ && error_->traits().leaves_outcome_open) lost_ = error_;
-  expected_.clear();
-  throw ServerError(*lost_);
+  lost_connection_error_ = lost_connection(error_ ? std::string_view(error_->what()) : why);
+  if (error_ && error_->traits().leaves_outcome_open) lost_connection_error_ = error_;
+  expected_results_.clear();
+  throw ServerError(*lost_connection_error_);
 }
 
 void Pipeline::require_alive() {
-  if (lost_) throw ServerError(*lost_);
+  if (lost_connection_error_) throw ServerError(*lost_connection_error_);
   // The first read may get only the server's final message, and the second the end of the connection.
   for (int reads = 0; reads < 2; ++reads)
     if (PQconsumeInput(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
@@ -62,8 +65,8 @@ Result Pipeline::receive() {
   return result;
 }
 
-Pipeline::Frame Pipeline::frame(bool is_report) {
-  if (lost_) throw ServerError(*lost_);
+Pipeline::SurroundingStatements Pipeline::frame(bool is_report) {
+  if (lost_connection_error_) throw ServerError(*lost_connection_error_);
   const PGTransactionStatusType status = PQtransactionStatus(connection_);
   if (status == PQTRANS_INERROR && !session_)
     throw StorageError(ErrorCode::invalid, "an error has aborted the transaction; roll it back" + last_failure_);
@@ -71,7 +74,7 @@ Pipeline::Frame Pipeline::frame(bool is_report) {
     uses_savepoints_ = true;
     throw remote::RepeatTransaction{};
   }
-  Frame frame{std::exchange(deferred_, {})};
+  SurroundingStatements frame{std::exchange(deferred_statements_, {})};
   if (!session_) return frame;
   if (status == PQTRANS_IDLE && (wants_transaction_ || session_->is_pooled)) {
     std::vector<std::string> begin{std::string("BEGIN ISOLATION LEVEL ") + isolation_};
@@ -95,28 +98,28 @@ void Pipeline::send_request(Request& request) {
   const int count = static_cast<int>(values.size());
   std::string name = request.name;
   if (std::exchange(request.was_sent, true) && name.empty() && session_ && !session_->is_pooled) {
-    name = "waybill_" + std::to_string(++names_);
+    name = "waybill_" + std::to_string(++prepared_statement_count_);
     if (PQsendPrepare(connection_, name.c_str(), request.sql.c_str(), count, request.types.data()) == 0)
       throw_lost_connection(PQerrorMessage(connection_));
-    expected_.push_back({&request, name});
+    expected_results_.push_back({&request, name});
   }
   const int sent = name.empty() ? PQsendQueryParams(connection_, request.sql.c_str(), count, request.types.data(),
                                                     values.data(), nullptr, nullptr, kBinaryResults)
                                 : PQsendQueryPrepared(connection_, name.c_str(), count, values.data(), nullptr, nullptr,
                                                       kBinaryResults);
   if (sent == 0) throw_lost_connection(PQerrorMessage(connection_));
-  expected_.push_back({&request});
+  expected_results_.push_back({&request});
 }
 
 void Pipeline::send(std::span<Request* const> requests, const std::string& first) {
-  Frame around = frame(requests.front()->is_report);
+  SurroundingStatements around = frame(requests.front()->is_report);
   if (!first.empty()) around.before.push_back(first);
   after_error_ = std::move(around.after_error);
   const auto send_all = [&](const std::vector<std::string>& statements) {
     for (const std::string& sql : statements) {
       if (PQsendQueryParams(connection_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) == 0)
         throw_lost_connection(PQerrorMessage(connection_));
-      expected_.push_back({nullptr});
+      expected_results_.push_back({nullptr});
     }
   };
   if (PQenterPipelineMode(connection_) == 0)
@@ -127,7 +130,7 @@ void Pipeline::send(std::span<Request* const> requests, const std::string& first
   if (PQpipelineSync(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
 }
 
-void Pipeline::store_result(Result result, const Expected& expected) {
+void Pipeline::store_result(Result result, const ExpectedResult& expected) {
   const ExecStatusType status = PQresultStatus(result.get());
   if (status == PGRES_FATAL_ERROR && !error_) error_ = error_of(result.get());
   if (expected.request == nullptr) return;
@@ -138,9 +141,10 @@ void Pipeline::store_result(Result result, const Expected& expected) {
 }
 
 void Pipeline::read_until(const Request* streamed) {
-  for (; !expected_.empty(); expected_.pop_front()) {
-    if (streamed != nullptr && expected_.front().request == streamed && expected_.front().name.empty()) return;
-    while (Result result = receive()) store_result(std::move(result), expected_.front());
+  for (; !expected_results_.empty(); expected_results_.pop_front()) {
+    if (streamed != nullptr && expected_results_.front().request == streamed && expected_results_.front().name.empty())
+      return;
+    while (Result result = receive()) store_result(std::move(result), expected_results_.front());
   }
 }
 
@@ -185,7 +189,7 @@ void Pipeline::stream(Request& request) {
 }
 
 bool Pipeline::next_row(Request& request) {
-  if (expected_.empty()) return false;
+  if (expected_results_.empty()) return false;
   store_result(receive(), {&request});
   if (PQresultStatus(request.result.get()) == PGRES_SINGLE_TUPLE) return true;
   finish();
@@ -194,21 +198,21 @@ bool Pipeline::next_row(Request& request) {
 
 void Pipeline::drain() noexcept {
   try {
-    if (!expected_.empty()) finish();
+    if (!expected_results_.empty()) finish();
   } catch (const StorageError&) {
     // The caller has the rows that it wanted. The next statement meets a broken connection or transaction.
   }
 }
 
 void Pipeline::run_simple(const std::string& sql) {
-  if (lost_) throw ServerError(*lost_);
+  if (lost_connection_error_) throw ServerError(*lost_connection_error_);
   if (PQsendQuery(connection_, sql.c_str()) == 0) throw_lost_connection(PQerrorMessage(connection_));
   while (Result result = receive()) store_result(std::move(result), {nullptr});
   throw_if_failed();
 }
 
 void Pipeline::execute(const std::string& sql) {
-  Frame around = frame(false);
+  SurroundingStatements around = frame(false);
   std::string script;
   for (const std::string& statement : around.before) script += statement + ";\n";
   script += sql;
@@ -223,7 +227,7 @@ void Pipeline::commit() {
   uses_savepoints_ = uses_savepoints_ && has_failed_;
   wants_transaction_ = has_failed_ = false;
   after_error_.clear();
-  if (lost_ || PQtransactionStatus(connection_) != PQTRANS_IDLE) run_simple("COMMIT");
+  if (lost_connection_error_ || PQtransactionStatus(connection_) != PQTRANS_IDLE) run_simple("COMMIT");
 }
 
 void Pipeline::roll_back() {
@@ -233,7 +237,7 @@ void Pipeline::roll_back() {
 }
 
 bool Pipeline::was_notified() noexcept {
-  if (lost_ || PQconsumeInput(connection_) == 0) return false;
+  if (lost_connection_error_ || PQconsumeInput(connection_) == 0) return false;
   take_notifications();
   return std::exchange(was_notified_, false);
 }

@@ -66,7 +66,7 @@ class Pipeline {
   void commit();
   void roll_back();
   /// Has the statement run with the next request.
-  void defer(std::string sql) { deferred_.push_back(std::move(sql)); }
+  void defer(std::string sql) { deferred_statements_.push_back(std::move(sql)); }
   /// Reads what has arrived, and returns whether a notification has since the last call.
   [[nodiscard]] bool was_notified() noexcept;
   /// Throws if the connection is known to be broken, so that nothing is sent on it.
@@ -74,22 +74,22 @@ class Pipeline {
 
  private:
   /// The statements around a request, and those that end them after an error.
-  struct Frame {
+  struct SurroundingStatements {
     std::vector<std::string> before{};
     std::vector<std::string> after{};
     std::string after_error{};
   };
-  struct Expected {
+  struct ExpectedResult {
     Request* request;
     std::string name{};  ///< If it is not empty, the result is that of preparing the request under it.
   };
 
-  [[nodiscard]] Frame frame(bool is_report);
+  [[nodiscard]] SurroundingStatements frame(bool is_report);
   void send(std::span<Request* const> requests, const std::string& first);
   void send_request(Request& request);
   void read_until(const Request* streamed);
   void finish();
-  void store_result(Result result, const Expected& expected);
+  void store_result(Result result, const ExpectedResult& expected);
   void take_notifications() noexcept;
   void throw_if_failed();
   void run_simple(const std::string& sql);
@@ -99,14 +99,14 @@ class Pipeline {
 
   PGconn* connection_;
   std::optional<Session> session_;
-  std::vector<std::string> deferred_;
-  std::deque<Expected> expected_;
+  std::vector<std::string> deferred_statements_;
+  std::deque<ExpectedResult> expected_results_;
   std::string after_error_;
   std::optional<ServerError> error_;  ///< The first error of this round trip.
-  std::optional<ServerError> lost_;
+  std::optional<ServerError> lost_connection_error_;
   std::string last_failure_;
   const char* isolation_{"READ COMMITTED"};
-  std::uint64_t names_{0};
+  std::uint64_t prepared_statement_count_{0};
   bool wants_transaction_{false};
   bool uses_savepoints_{false};  ///< The use of savepoints lasts until a transaction has no failed statement.
   bool has_failed_{false};       ///< A statement of this transaction has failed.

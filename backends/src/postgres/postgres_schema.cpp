@@ -19,7 +19,7 @@ namespace {
 using backends::MissingPart;
 
 /// Returns the name behind `mark`, with its quotes.
-std::string name_behind(const std::string& statement, std::string_view mark) {
+std::string name_after_marker(const std::string& statement, std::string_view mark) {
   const std::size_t begin = statement.find(mark) + mark.size();
   const std::size_t end =
       statement[begin] == '"' ? statement.find('"', begin + 1) + 1 : statement.find_first_of(" (\n", begin);
@@ -49,18 +49,18 @@ std::vector<MissingPart> missing_of(Statements& statements, const std::string& s
       return first_integer(statements.get(query).add(name, table)) != 1;
     };
     if (text.starts_with("TABLE")) {
-      const std::string table = unquoted(name_behind(text, "EXISTS "));
+      const std::string table = unquoted(name_after_marker(text, "EXISTS "));
       if (!has_table(statements, table)) missing.push_back({table, {}, create});
     } else if (text.starts_with("OR REPLACE TRIGGER")) {
-      const std::string name = name_behind(text, "TRIGGER ");
-      const std::string table = name_behind(text, " ON ");
+      const std::string name = name_after_marker(text, "TRIGGER ");
+      const std::string table = name_after_marker(text, " ON ");
       if (lacks(sql::postgres::has_trigger, name, table)) missing.push_back({table, name, create, "trigger"});
     } else if (text.starts_with("OR REPLACE FUNCTION") || text.starts_with("DO ")) {
-      const std::string name = name_behind(text, "FUNCTION ");
+      const std::string name = name_after_marker(text, "FUNCTION ");
       if (lacks(sql::postgres::has_function, name)) missing.push_back({name, {}, create, "function"});
     } else {
-      const std::string name = unquoted(name_behind(text, "EXISTS "));
-      const std::string table = name_behind(text, " ON ");
+      const std::string name = unquoted(name_after_marker(text, "EXISTS "));
+      const std::string table = name_after_marker(text, " ON ");
       if (lacks(sql::postgres::has_index, name, table))
         missing.push_back({unquoted(table), name, with_free_name(statements, create, name, table)});
     }

@@ -1,3 +1,6 @@
+// Implements backends::Statement for PostgreSQL: it numbers a statement's placeholders, binds its parameters, and reads
+// the values of the result's rows.
+
 #include "postgres/postgres_statement.hpp"
 
 #include <algorithm>
@@ -96,22 +99,24 @@ Prepared::Prepared(Pipeline& pipeline, const SessionValues& session, std::string
       if (word == "$now" && session_.clock == nullptr) {
         text += "statement_timestamp()";
       } else if (word == "$now" || word == "$new_floor" || word == "$open_floor" || word == "$schema") {
-        const auto found = std::find(named_.begin(), named_.end(), word);
-        text += "$" + std::to_string(places_ + static_cast<std::size_t>(found - named_.begin()) + 1);
-        if (found == named_.end()) named_.emplace_back(word);
+        const auto found = std::find(session_value_names_.begin(), session_value_names_.end(), word);
+        text += "$" +
+                std::to_string(placeholder_count_ + static_cast<std::size_t>(found - session_value_names_.begin()) + 1);
+        if (found == session_value_names_.end()) session_value_names_.emplace_back(word);
       } else {
         c == '?' ? text += "$" + std::to_string(++marks) : text += word;
         if (c == '$')
-          places_ = std::max<std::size_t>(places_, std::strtoul(std::string(word).c_str() + 1, nullptr, 10));
+          placeholder_count_ =
+              std::max<std::size_t>(placeholder_count_, std::strtoul(std::string(word).c_str() + 1, nullptr, 10));
       }
     }
-    places_ = std::max(places_, marks);
+    placeholder_count_ = std::max(placeholder_count_, marks);
     return text;
   };
   (void)translate();
   request_.sql = qualified(translate(), session_.schema);
   request_.is_report = sql.find("/* report */") != std::string_view::npos;
-  request_.types.resize(places_ + named_.size());
+  request_.types.resize(placeholder_count_ + session_value_names_.size());
   request_.values.resize(request_.types.size());
 }
 
@@ -143,9 +148,10 @@ Statement& Prepared::add_bytes(std::string_view bytes) {
 }
 
 Request& Prepared::request() {
-  if (added_ < places_) throw StorageError(ErrorCode::invalid, "a statement got fewer values than it has places for");
-  added_ = places_;
-  for (const std::string& name : named_) {
+  if (added_ < placeholder_count_)
+    throw StorageError(ErrorCode::invalid, "a statement got fewer values than it has places for");
+  added_ = placeholder_count_;
+  for (const std::string& name : session_value_names_) {
     if (name == "$now")
       put(session_.clock->now());
     else if (name == "$schema")

@@ -76,8 +76,8 @@ class Prepared final : public Statement {
   Pipeline& pipeline_;
   const SessionValues& session_;
   Request request_;
-  std::size_t places_{0};
-  std::vector<std::string> named_;  ///< The session's values that follow those of the caller.
+  std::size_t placeholder_count_{0};
+  std::vector<std::string> session_value_names_;  ///< The session's values that follow those of the caller.
   int row_{0};
   bool streamed_{false};
   Source next_source_{Source::whole};

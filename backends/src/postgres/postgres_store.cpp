@@ -1,3 +1,6 @@
+// Opens a PostgreSQL store, and implements the parts of it that are not shared with MySQL (in remote/), such as what it
+// knows of time zones.
+
 #include "postgres/postgres_store.hpp"
 
 #include <algorithm>
@@ -77,9 +80,9 @@ std::optional<remote::Part> newest_part(const EventFilter& filter, const Page& p
   return remote::Part{std::move(conditions), "id DESC", "list_by_index"};
 }
 
-class Times final : public backends::StoreTimes {
+class PostgresStoreTimes final : public backends::StoreTimes {
  public:
-  explicit Times(Store& store) : store_(store), is_ours_(store.table().traits().archive) {}
+  explicit PostgresStoreTimes(Store& store) : store_(store), is_ours_(store.table().traits().archive) {}
 
   [[nodiscard]] std::string place() const override {
     const PostgresOptions& options = store_.options();
@@ -152,7 +155,7 @@ std::string_view Store::missing_replay_index() {
 }
 
 std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode /*mode*/) {
-  return std::make_unique<Times>(store);
+  return std::make_unique<PostgresStoreTimes>(store);
 }
 
 }  // namespace waybill::postgres

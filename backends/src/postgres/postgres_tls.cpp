@@ -1,3 +1,6 @@
+// Enforces the TLS and authentication settings that libpq would silently ignore, such as a missing certificate file.
+// Each such setting is either honoured, or the connection is refused.
+
 #include "postgres/postgres_tls.hpp"
 
 #include <libpq-fe.h>
@@ -18,15 +21,15 @@ namespace {
 constexpr int kFirstWithSystemRoots = 160000;
 
 /// An older libpq refuses these settings in a URL or a service file, but does not look at their variables.
-struct NewerVariable {
+struct NewerLibpqVariable {
   const char* name;
   const char* keyword;
   std::string_view default_value;
 };
 
-constexpr std::array<NewerVariable, 3> kNewerVariables{{{"PGREQUIREAUTH", "require_auth", ""},
-                                                        {"PGSSLCERTMODE", "sslcertmode", "allow"},
-                                                        {"PGSSLNEGOTIATION", "sslnegotiation", "postgres"}}};
+constexpr std::array<NewerLibpqVariable, 3> kNewerVariables{{{"PGREQUIREAUTH", "require_auth", ""},
+                                                             {"PGSSLCERTMODE", "sslcertmode", "allow"},
+                                                             {"PGSSLNEGOTIATION", "sslnegotiation", "postgres"}}};
 
 [[noreturn]] void refuse_to_connect(const std::string& reason) {
   throw ServerError(ErrorCode::denied, reason, {.breaks_connection = true});

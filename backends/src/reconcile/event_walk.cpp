@@ -1,5 +1,6 @@
-// A table is read in slices of its primary key. So each statement is short, and the whole takes linear time, whatever
-// the filter, the indexes and the gaps between ids.
+// Reads all events of an SQL store that match a filter, for `waybill reconcile`. A table is read in slices of its
+// primary key, so each statement is short, and the whole takes linear time, whatever the filter, the indexes and the
+// gaps between ids.
 
 #include "reconcile/event_walk.hpp"
 

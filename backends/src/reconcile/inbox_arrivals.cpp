@@ -26,7 +26,7 @@ constexpr std::string_view kInboxOldest =
 
 /// Two databases are in use, so an error has to say which one it is about.
 template <class Work>
-auto asking_inbox(Work work) {
+auto with_inbox_error_context(Work work) {
   try {
     return work();
   } catch (const StorageError& error) {
@@ -52,7 +52,7 @@ class InboxArrivals final : public IArrivals {
   std::vector<bool> contains(std::span<const std::string> numbers) override {
     std::vector<bool> found;
     in_parts(numbers, [&](std::span<const std::string> part) {
-      std::vector<std::string> rows = asking_inbox([&] { return rows_among(part); });
+      std::vector<std::string> rows = with_inbox_error_context([&] { return rows_among(part); });
       std::sort(rows.begin(), rows.end());
       for (const std::string& number : part) found.push_back(std::binary_search(rows.begin(), rows.end(), number));
     });
@@ -62,7 +62,7 @@ class InboxArrivals final : public IArrivals {
   // Users delete old rows with their own SQL, so nothing records a purge. But no purge has gone beyond the oldest row.
   Coverage coverage() override {
     const std::optional<Timestamp> oldest =
-        asking_inbox([&] { return first_time(database_->statements().get(kInboxOldest).add(consumer_)); });
+        with_inbox_error_context([&] { return first_time(database_->statements().get(kInboxOldest).add(consumer_)); });
     // In SQLite, a text or a number of seconds reads as a time in 1970.
     if (!oldest || *oldest < kEarliestSetClock)
       return {Timestamp::max(), "the inbox's consume_time does not tell whether it has deleted old rows"};
@@ -89,7 +89,7 @@ class InboxArrivals final : public IArrivals {
 
   std::string consumer_;
   std::string lookup_;  ///< The statement takes kMostPlaces numbers and the consumer.
-  std::unique_ptr<survey::ISurveyed> database_;
+  std::unique_ptr<survey::ISurveyedDatabase> database_;
 };
 
 }  // namespace
@@ -98,7 +98,7 @@ class InboxArrivals final : public IArrivals {
 namespace waybill {
 
 std::unique_ptr<IArrivals> open_inbox_arrivals(const Url& database, std::string consumer) {
-  return backends::asking_inbox(
+  return backends::with_inbox_error_context(
       [&] { return std::make_unique<backends::InboxArrivals>(database, std::move(consumer)); });
 }
 

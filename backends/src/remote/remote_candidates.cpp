@@ -1,3 +1,6 @@
+// Implements CandidateReader, which reads from a database server, without taking locks, the events that a claim may be
+// able to take.
+
 #include "remote/remote_candidates.hpp"
 
 #include <algorithm>
@@ -67,25 +70,26 @@ Candidates CandidateReader::run_of(const Candidate::AggregateKey& aggregate, std
 
 bool CandidateReader::find_released() {
   constexpr IndexFront::Kind kFresh = IndexFront::Kind::fresh;
-  released_.clear();
+  released_retry_counts_.clear();
   const auto is_released = [](const IndexFront::Entry& one) { return one.kind == kFresh && one.tries != 0; };
   if (front_.has_all(kFresh) && std::none_of(front_.entries.begin(), front_.entries.end(), is_released)) return false;
-  while (seed_index_ && released_.size() < kMostRuns) {
+  while (seed_index_ && released_retry_counts_.size() < kMostRuns) {
     const auto tries =
-        first_integer(statements_.named("next_released").add(released_.empty() ? -kNoEnd : released_.back()));
+        first_integer(statements_.named("next_released")
+                          .add(released_retry_counts_.empty() ? -kNoEnd : released_retry_counts_.back()));
     if (!tries) break;
-    released_.push_back(*tries);
+    released_retry_counts_.push_back(*tries);
   }
-  return !released_.empty();
+  return !released_retry_counts_.empty();
 }
 
 Candidates CandidateReader::with_released(Candidates fresh, std::int64_t after, std::int64_t until, std::size_t most) {
-  if (released_.empty()) return fresh;
-  for (std::size_t run = 0; run < released_.size(); ++run) {
+  if (released_retry_counts_.empty()) return fresh;
+  for (std::size_t run = 0; run < released_retry_counts_.size(); ++run) {
     const std::string_view tries = run + 1 == kMostRuns ? kAtLeastTries : kExactTries;
     Statement& query = statements_.get(statements_.text("look_released"), tries.data(),
                                        {{"lean", kCandidateColumns}, {"tries", tries}});
-    for (Candidate& one : read(add_range(query.add(released_[run]), after, until).add(most)))
+    for (Candidate& one : read(add_range(query.add(released_retry_counts_[run]), after, until).add(most)))
       fresh.push_back(std::move(one));
   }
   return first_by_id(std::move(fresh), most);

@@ -71,7 +71,7 @@ class CandidateReader {
   bool seed_index_;
   IndexFront front_;
   Partitions partitions_;
-  std::vector<std::int64_t> released_;  ///< The retry_count of each run of released events.
+  std::vector<std::int64_t> released_retry_counts_;  ///< The retry_count of each run of released events.
 };
 
 }  // namespace waybill::remote

@@ -1,4 +1,5 @@
-// Implements WaitRows (clock_watch.hpp) for a store on a server.
+// Gives ClockWatch (common/times/clock_watch.hpp) access to the leases and retry times of a store on a database server,
+// so that it can find the expired leases, and restart the waits when the clock is set.
 
 #include <deque>
 #include <map>
@@ -19,9 +20,9 @@ constexpr std::chrono::seconds kGraceAfterLock{2};
 
 /// Finds expired leases on a server. No index covers the end of a lease, so a search reads all events in progress. When
 /// many leases have expired, the result of one search is therefore kept and handed out over several calls.
-class Waits final : public backends::StoredWaits {
+class ServerWaitRows final : public backends::StoredWaits {
  public:
-  explicit Waits(Store& store) : StoredWaits(store), store_(store) {}
+  explicit ServerWaitRows(Store& store) : StoredWaits(store), store_(store) {}
 
   Timestamp now() override {
     return store_.guarded("now", [&] {
@@ -31,7 +32,7 @@ class Waits final : public backends::StoredWaits {
   }
 
   // Only waybill writes the history of attempts.
-  bool believes(const backends::StoredWait& row, Timestamp now) override {
+  bool trusts_change_time(const backends::StoredWait& row, Timestamp now) override {
     if (!may_be_local_time(row.wait, now)) return true;
     return store_.read("attempts", [&] {
       if (!store_.table().traits().other_writers) return true;
@@ -42,9 +43,9 @@ class Waits final : public backends::StoredWaits {
 
   bool is_indexed(Status status) const override { return status != Status::in_progress; }
 
-  std::vector<ExpiredLease> run_out(std::size_t limit) override {
+  std::vector<ExpiredLease> list_expired_leases(std::size_t limit) override {
     std::vector<ExpiredLease> leases;
-    if (remembered_ids_.size() >= kMinRemembered) leases = first_remembered(limit);
+    if (remembered_ids_.size() >= kMinRemembered) leases = first_remembered_leases(limit);
     if (leases.size() == limit) return leases;
     const std::vector<std::int64_t> ids = store_.guarded(
         "expired", [&] { return integers(store_.rows().named("expired").add(std::max(limit, kMaxRemembered))); });
@@ -53,24 +54,24 @@ class Waits final : public backends::StoredWaits {
       const std::set<std::int64_t> over(ids.begin(), ids.end());
       std::erase_if(grace_periods_, [&](const auto& one) { return !over.contains(one.first); });
     }
-    return first_remembered(limit);
+    return first_remembered_leases(limit);
   }
 
  private:
   /// Returns the first remembered leases that can be recovered, and keeps them. The next scan finds the skipped ones.
-  std::vector<ExpiredLease> first_remembered(std::size_t limit) {
+  std::vector<ExpiredLease> first_remembered_leases(std::size_t limit) {
     std::vector<ExpiredLease> leases;
     while (leases.size() < limit && !remembered_ids_.empty()) {
       const std::size_t count = std::min({remembered_ids_.size(), limit - leases.size(), backends::kMostPlaces});
       const auto end = remembered_ids_.begin() + static_cast<std::ptrdiff_t>(count);
-      for (ExpiredLease& lease : recoverable({remembered_ids_.begin(), end})) leases.push_back(std::move(lease));
+      for (ExpiredLease& lease : recoverable_leases({remembered_ids_.begin(), end})) leases.push_back(std::move(lease));
       remembered_ids_.erase(remembered_ids_.begin(), end);
     }
     for (auto lease = leases.rbegin(); lease != leases.rend(); ++lease) remembered_ids_.push_front(lease->token.id);
     return leases;
   }
 
-  std::vector<ExpiredLease> recoverable(const std::vector<std::int64_t>& ids) {
+  std::vector<ExpiredLease> recoverable_leases(const std::vector<std::int64_t>& ids) {
     std::vector<ExpiredLease> leases = store_.guarded("expired", [&] {
       return rows_of(store_.rows().named_list("expired_rows", ids.size()).add_list(ids), read_lease);
     });
@@ -108,7 +109,7 @@ class Waits final : public backends::StoredWaits {
                               {"by_tries", seeds ? "retry_count DESC," : ""}});
   }
 
-  Statement& add_place(Statement& query, const backends::WaitPlace& below) override {
+  Statement& add_place(Statement& query, const backends::WaitIndexPosition& below) override {
     return query.add(below.end, below.end, below.tries, below.end, below.tries).add_id(below.id);
   }
 
@@ -120,6 +121,6 @@ class Waits final : public backends::StoredWaits {
 
 }  // namespace
 
-std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<Waits>(store); }
+std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<ServerWaitRows>(store); }
 
 }  // namespace waybill::remote

@@ -1,3 +1,6 @@
+// The parts of a connection to a database server that MySQL and PostgreSQL share, such as the estimate of the server's
+// time and the scope of a transaction.
+
 #include "remote/remote_connection.hpp"
 
 namespace waybill::remote {
@@ -6,11 +9,12 @@ Timestamp Connection::now() {
   using std::chrono::steady_clock;
   if (clock_ != nullptr) return clock_->now();
   const auto asked = steady_clock::now();
-  if (measured_ == steady_clock::time_point{} || asked - measured_ > std::chrono::seconds{1}) {
+  if (server_time_measured_at_ == steady_clock::time_point{} ||
+      asked - server_time_measured_at_ > std::chrono::seconds{1}) {
     server_time_ = first_time(statements().named("server_time")).value_or(server_time_);
-    measured_ = asked + (steady_clock::now() - asked) / 2;  // Assume half a round trip.
+    server_time_measured_at_ = asked + (steady_clock::now() - asked) / 2;  // Assume half a round trip.
   }
-  return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - measured_);
+  return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - server_time_measured_at_);
 }
 
 bool Connection::is_read_only() {

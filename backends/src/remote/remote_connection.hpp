@@ -98,7 +98,7 @@ class Connection {
   /// Returns the server's time, or that of the store's own clock. It asks the server at most once a second.
   [[nodiscard]] Timestamp now();
   /// The next now() asks the server, whose clock may have been set.
-  void forget_time() noexcept { measured_ = {}; }
+  void forget_time() noexcept { server_time_measured_at_ = {}; }
   /// With a clock of its own (tests), makes the time in statements that of the clock.
   virtual void follow_clock() {}
   /// Returns whether the server's list of sessions tells how long a commit has really waited.
@@ -142,7 +142,7 @@ class Connection {
   std::shared_ptr<const IClock> clock_;
   bool was_writable_{false};  ///< The last answer of is_read_only() was no.
   Timestamp server_time_{};
-  std::chrono::steady_clock::time_point measured_{};
+  std::chrono::steady_clock::time_point server_time_measured_at_{};
 };
 
 /// BEGIN … COMMIT; rolls back when it goes out of scope before commit().

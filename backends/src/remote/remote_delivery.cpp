@@ -22,11 +22,12 @@ namespace {
 
 using backends::Batching;
 
-/// The bound of Memory::settled_apart. So many ids are leftovers of settlements that nobody retried, and are forgotten.
+/// The bound of StateBetweenCalls::settled_apart. So many ids are leftovers of settlements that nobody retried, and are
+/// forgotten.
 constexpr std::size_t kMostApart = 100'000;
 
 /// Splits the tokens into runs with the same owner and version, of at most kMostPlaces each.
-std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
+std::vector<std::span<const Token>> split_by_owner_and_version(std::span<const Token> tokens) {
   std::vector<std::span<const Token>> parts;
   while (!tokens.empty()) {
     const Token& first = tokens.front();
@@ -43,7 +44,7 @@ std::vector<std::span<const Token>> by_holder(std::span<const Token> tokens) {
 /// Locks the rows and returns the tokens that are still valid. Call it in a transaction.
 std::vector<Token> held(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
-  for (const std::span<const Token> part : by_holder(tokens)) {
+  for (const std::span<const Token> part : split_by_owner_and_version(tokens)) {
     Statement& query = store.rows().named_list("held_rows", part.size());
     query.add_list(part, [](const Token& token) { return token.id; });
     const Query rows(query.add(part.front().version, part.front().owner));
@@ -58,11 +59,11 @@ std::vector<Token> held(Store& store, std::span<const Token> tokens) {
 // events that arrive later count as a change. A relay waits only after a claim that was not full, so they are not read
 // otherwise.
 ClaimResult claim_and_save_tokens(Store& store, const ClaimRequest& request) {
-  Store::Memory& memory = store.memory();
+  Store::StateBetweenCalls& memory = store.memory();
   memory.change_tokens.reset();
-  const std::int64_t table_token = memory.short_claim ? store.table().change_token() : 0;
+  const std::int64_t table_token = memory.last_claim_was_exhaustive ? store.table().change_token() : 0;
   ClaimResult result = store.table().claim(request, [&] {
-    if (!memory.short_claim) return store.scanner().claim(request, {});
+    if (!memory.last_claim_was_exhaustive) return store.scanner().claim(request, {});
     IndexFront front = store.watch().read_front();
     memory.change_tokens = store.watch().tokens_at_claim(front, store.connection().now());
     memory.change_tokens->table = table_token;
@@ -71,23 +72,23 @@ ClaimResult claim_and_save_tokens(Store& store, const ClaimRequest& request) {
   if (memory.change_tokens && !result.events.empty())
     memory.change_tokens->due = 0;  // A released event must end the wait.
   if (!result.events.empty()) memory.late_change_token = 0;
-  memory.short_claim = result.events.size() < request.limit && !result.more;
+  memory.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
   return result;
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  store.scanner().pass_over(store.passed_rows());
+  store.scanner().set_rows_to_skip(store.passed_rows());
   // A restricted claim leaves some due events untaken. They must still end the next wait, so it saves no tokens.
   ClaimResult result = scope_of(request) == ClaimRestriction::Scope::all
                            ? claim_and_save_tokens(store, request)
                            : store.table().claim(request, [&] { return store.scanner().claim(request, {}); });
-  backends::note_claimed(store.table(), result.events);
+  backends::queue_unoffered_claimed_events(store.table(), result.events);
   follow_server_time(store, result);
   return result;
 }
 
 /// The result of a claim that another node of a cluster won. As with SKIP LOCKED, more events may follow theirs.
-ClaimResult lost_race() {
+ClaimResult result_of_lost_claim_race() {
   ClaimResult result;
   result.more = true;
   return result;
@@ -108,23 +109,23 @@ ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
 /// Thrown within this file when a statement times out on an index range lock, which SKIP LOCKED does not reveal.
 struct LockWaitTimedOut {};
 
-bool names_one_twice(std::span<const Settlement> settlements) {
+bool has_duplicate_event_id(std::span<const Settlement> settlements) {
   std::unordered_set<std::int64_t> ids;
   return std::any_of(settlements.begin(), settlements.end(),
                      [&](const Settlement& one) { return !ids.insert(one.token.id).second; });
 }
 
-bool record_run(Statements& statements, backends::SettleRun run) {
+bool record_settlement_run(Statements& statements, backends::SettleRun run) {
   const Settlement& what = *run.front();
   const std::string reason = clip_reason(what.reason);
-  Statement& rows = statements.get_list(backends::settle_text(statements, what), run.size());
-  if (const auto charge = backends::charge_of(what)) rows.add(charge->attempts, charge->limit);
+  Statement& rows = statements.get_list(backends::settle_statement_sql(statements, what), run.size());
+  if (const auto charge = backends::attempt_charge_of(what)) rows.add(charge->attempts, charge->limit);
   if (backends::has_due_time(what.command)) rows.add(what.next_retry_time);
   if (is_failure(what.command)) rows.add(reason);
-  rows.add_list(run, backends::settled_id).add(what.token.version, what.token.owner);
+  rows.add_list(run, backends::event_id_of_settlement).add(what.token.version, what.token.owner);
   if (rows.run() != run.size()) return false;
   if (what.cancel_if_dead && is_failure(what.command))
-    statements.named_list("cancel_dead", run.size()).add_list(run, backends::settled_id).run();
+    statements.named_list("cancel_dead", run.size()).add_list(run, backends::event_id_of_settlement).run();
   return true;
 }
 
@@ -141,21 +142,21 @@ bool is_settled(Statements& statements, const Settlement& settlement) {
 // Events that failed in the same way share one statement.
 void record_attempts(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
   if (!store.keeps_attempts()) return;
-  struct Failure {
+  struct FailedAttempt {
     Command command;
     std::string_view route;
     Duration took;
     std::string_view reason;
-    auto operator<=>(const Failure&) const = default;
+    auto operator<=>(const FailedAttempt&) const = default;
   };
-  std::map<Failure, std::vector<std::int64_t>> ids;
+  std::map<FailedAttempt, std::vector<std::int64_t>> ids;
   for (std::size_t at = 0; at < settlements.size(); ++at) {
     const Settlement& one = settlements[at];
     if (is_failure(one.command) && statuses[at] == SettleStatus::applied)
       ids[{one.command, one.route, one.took, one.reason}].push_back(one.token.id);
   }
   for (const auto& entry : ids) {
-    const Failure& failure = entry.first;
+    const FailedAttempt& failure = entry.first;
     const std::string reason = clip_reason(failure.reason);
     backends::in_parts(std::span{entry.second}, [&](std::span<const std::int64_t> part) {
       Statement& rows = store.rows().named_list("add_attempts", part.size());
@@ -186,14 +187,14 @@ void trim_attempts(Store& store) noexcept {
 
 // Each statement is a round trip, so equal outcomes are brought together, unless two are for the same event.
 std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> settlements, Batching rows) {
-  std::vector<const Settlement*> order = backends::addresses_of(settlements);
-  if (rows == Batching::together && !names_one_twice(settlements))
+  std::vector<const Settlement*> order = backends::pointers_to_settlements(settlements);
+  if (rows == Batching::together && !has_duplicate_event_id(settlements))
     std::stable_sort(order.begin(), order.end(), [](const Settlement* a, const Settlement* b) {
       return backends::statement_key(*a) < backends::statement_key(*b);
     });
   return backends::settle_in_runs(
       settlements, order, rows, [](const Settlement&) { return backends::kMostPlaces; },
-      [&](backends::SettleRun run) { return record_run(store.rows(), run); });
+      [&](backends::SettleRun run) { return record_settlement_run(store.rows(), run); });
 }
 
 /// Locks the rows of the settlements with `skip_locked`, and returns the events that others have locked.
@@ -238,7 +239,7 @@ void without_lock_retry(std::span<const Settlement> settlements, Work work) {
 
 /// Runs `work(batching)` in a transaction, and again row by row if some settlements turn out to be fenced.
 template <class Work>
-void settling(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
+void run_settling_transaction(Store& store, const char* doing, std::span<const Settlement> settlements, Work work) {
   backends::settle_with_fallback(
       [&](Batching rows) { store.transact(doing, [&] { without_lock_retry(settlements, [&] { work(rows); }); }); });
 }
@@ -280,7 +281,8 @@ bool must_settle_apart(Store& store, std::span<const Settlement> settlements) {
 std::vector<SettleStatus> settle_together(Store& store, std::span<const Settlement> settlements) {
   std::vector<SettleStatus> statuses;
   try {
-    settling(store, "settle", settlements, [&](Batching rows) { statuses = settle_within(store, settlements, rows); });
+    run_settling_transaction(store, "settle", settlements,
+                             [&](Batching rows) { statuses = settle_within(store, settlements, rows); });
   } catch (const LostCommit& lost) {
     return store.look_up("settle", lost, [&] { return settle_apart(store, settlements); });
   } catch (const LockWaitTimedOut&) {
@@ -331,7 +333,7 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   } catch (const StorageError& error) {
     // A node that can't catch up is also busy, but already at BEGIN, and that error is passed on.
     if (error.code() != ErrorCode::busy || runs_in_cluster < 2) throw;
-    return lost_race();
+    return result_of_lost_claim_race();
   }
 }
 
@@ -357,12 +359,12 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   ExchangeResult result;
   bool claimed_before = false;
   try {
-    settling(store, "exchange", settlements, [&](Batching rows) {
+    run_settling_transaction(store, "exchange", settlements, [&](Batching rows) {
       result.settled = settle_within(store, settlements, rows);
       for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
       const bool is_contended = std::exchange(claimed_before, true) && store.connection().has_other_primaries();
-      result.claimed = is_contended ? lost_race() : claim_within(store, request);
+      result.claimed = is_contended ? result_of_lost_claim_race() : claim_within(store, request);
     });
   } catch (const LostCommit& lost) {
     mark_for_separate_settling(store, settlements);
@@ -371,7 +373,7 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
       result.settled = settle_apart(store, settlements);
     });
   } catch (const LockWaitTimedOut&) {
-    result = {settle_apart(store, settlements), lost_race()};
+    result = {settle_apart(store, settlements), result_of_lost_claim_race()};
   }
   trim_attempts(store);
   return result;

@@ -1,3 +1,6 @@
+// Writes and reads the backup file of a MySQL or PostgreSQL store. It is a text file with a title line, lines of SQL,
+// and a last line with a checksum.
+
 #include "remote/remote_dump.hpp"
 
 #include <fstream>

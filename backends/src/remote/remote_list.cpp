@@ -1,3 +1,6 @@
+// Reads one page of the events that match a filter, on a database server. Where no single index serves the filter, the
+// page is merged from several queries (its "parts").
+
 #include "remote/remote_list.hpp"
 
 #include <algorithm>

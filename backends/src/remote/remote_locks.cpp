@@ -1,3 +1,5 @@
+// Locks rows on a database server without waiting for those that other transactions have locked.
+
 #include "remote/remote_locks.hpp"
 
 namespace waybill::remote {

@@ -1,3 +1,6 @@
+// Implements OrderCheck, which keeps the events of each aggregate in order when several relays claim from one database
+// server. An event may be claimed only if no earlier event of its aggregate blocks it.
+
 #include "remote/remote_order.hpp"
 
 #include <algorithm>
@@ -5,8 +8,8 @@
 namespace waybill::remote {
 
 void OrderCheck::begin_claim(DeadHead dead_head) {
-  dead_blocks_ = dead_head == DeadHead::block;
-  taken_.clear();
+  dead_head_blocks_ = dead_head == DeadHead::block;
+  claimed_ids_by_aggregate_.clear();
 }
 
 // The prefix of an aggregate is not read while its known blocker remains, since thousands of events may wait behind it.
@@ -27,18 +30,19 @@ void OrderCheck::read_prefixes(const Candidates& candidates) {
       found->second.last = std::max(found->second.last, one.id, id_before_);
     }
   for (auto& [aggregate, prefix] : prefixes_)
-    if (const auto taken = taken_.find(aggregate); taken != taken_.end()) prefix.length += taken->second.size();
-  for (const auto& [type, prefixes] : by_type) read_together(prefixes);
+    if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
+      prefix.length += taken->second.size();
+  for (const auto& [type, prefixes] : by_type) read_prefixes_in_one_query(prefixes);
   for (auto& [aggregate, prefix] : prefixes_) {
     std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
-    if (const auto taken = taken_.find(aggregate); taken != taken_.end())
+    if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
       std::erase_if(prefix.ids, [&](std::int64_t id) { return taken->second.contains(id); });
   }
 }
 
 // Reads several prefixes with one statement. It has one LIMIT for all of them, and if it reaches that, any event may be
 // missing. The aggregates are then read again in two halves.
-void OrderCheck::read_together(std::span<Prefixes::value_type* const> prefixes) {
+void OrderCheck::read_prefixes_in_one_query(std::span<Prefixes::value_type* const> prefixes) {
   constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
   std::size_t most = kRowsPerStatement;
   std::int64_t last = prefixes.front()->second.last;
@@ -50,23 +54,23 @@ void OrderCheck::read_together(std::span<Prefixes::value_type* const> prefixes) 
     by_id.emplace(one->first.second, &one->second);
   }
   Statement& query = statements_.named_list("unsettled", by_id.size()).add(prefixes.front()->first.first);
-  query.add_list(by_id, [](const auto& one) { return one.first; }).add_id(last).add(dead_blocks_, most);
+  query.add_list(by_id, [](const auto& one) { return one.first; }).add_id(last).add(dead_head_blocks_, most);
   std::size_t count = 0;
   for (const Query row(query); row->next(); ++count)
     if (const auto found = by_id.find(row->text(0)); found != by_id.end())
       found->second->ids.push_back(row->integer(1));
   if (count < most) return;
-  if (prefixes.size() == 1) return read_alone(prefixes.front()->first, prefixes.front()->second);
-  read_together(prefixes.first(prefixes.size() / 2));
-  read_together(prefixes.subspan(prefixes.size() / 2));
+  if (prefixes.size() == 1) return read_single_prefix(prefixes.front()->first, prefixes.front()->second);
+  read_prefixes_in_one_query(prefixes.first(prefixes.size() / 2));
+  read_prefixes_in_one_query(prefixes.subspan(prefixes.size() / 2));
 }
 
-void OrderCheck::read_alone(const Candidate::AggregateKey& aggregate, Prefix& prefix) {
+void OrderCheck::read_single_prefix(const Candidate::AggregateKey& aggregate, Prefix& prefix) {
   Statement& query = statements_.named("first_unsettled");
   const auto add_part = [&](auto... more) {
     query.add(aggregate.first, aggregate.second, aggregate.second).add_id(prefix.last).add(more..., prefix.length);
   };
-  add_part(dead_blocks_);  // Failed events, and then those in progress and the pending ones.
+  add_part(dead_head_blocks_);  // Failed events, and then those in progress and the pending ones.
   add_part();
   add_part();
   prefix.ids = integers(query);
@@ -79,12 +83,12 @@ std::unordered_set<std::int64_t> OrderCheck::unresolved_blockers(const Candidate
   for (const Candidate& one : candidates) {
     const auto known = blockers_.find(one.aggregate);
     if (known == blockers_.end()) continue;
-    const auto taken = taken_.find(one.aggregate);
-    if (taken == taken_.end() || !taken->second.contains(known->second)) ids.insert(known->second);
+    const auto taken = claimed_ids_by_aggregate_.find(one.aggregate);
+    if (taken == claimed_ids_by_aggregate_.end() || !taken->second.contains(known->second)) ids.insert(known->second);
   }
   std::unordered_set<std::int64_t> unresolved;
   if (ids.empty()) return unresolved;
-  Statement& query = statements_.named_list("unsettled_rows", ids.size()).add_list(ids).add(dead_blocks_);
+  Statement& query = statements_.named_list("unsettled_rows", ids.size()).add_list(ids).add(dead_head_blocks_);
   for (const Query row(query); row->next();) unresolved.insert(row->integer(0));
   return unresolved;
 }

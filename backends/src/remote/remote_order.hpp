@@ -33,7 +33,9 @@ class OrderCheck {
   [[nodiscard]] bool may_claim(const Candidate& one, bool open);
   /// Removes from `locked` each event that comes after a chosen event of its aggregate which could not be locked.
   void drop_followers(const std::vector<const Candidate*>& chosen, std::vector<Event>& locked) const;
-  void note_taken(const Event& event) { taken_[{event.aggregate_type, event.aggregate_id}].insert(event.id); }
+  void note_taken(const Event& event) {
+    claimed_ids_by_aggregate_[{event.aggregate_type, event.aggregate_id}].insert(event.id);
+  }
 
  private:
   /// The first unfinished events of one aggregate.
@@ -47,13 +49,13 @@ class OrderCheck {
 
   [[nodiscard]] std::unordered_set<std::int64_t> unresolved_blockers(const Candidates& candidates);
   /// The aggregates must be of one type.
-  void read_together(std::span<Prefixes::value_type* const> prefixes);
-  void read_alone(const Candidate::AggregateKey& aggregate, Prefix& prefix);
+  void read_prefixes_in_one_query(std::span<Prefixes::value_type* const> prefixes);
+  void read_single_prefix(const Candidate::AggregateKey& aggregate, Prefix& prefix);
 
   Statements& statements_;
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
-  bool dead_blocks_{true};
-  std::map<Candidate::AggregateKey, std::set<std::int64_t>> taken_;
+  bool dead_head_blocks_{true};
+  std::map<Candidate::AggregateKey, std::set<std::int64_t>> claimed_ids_by_aggregate_;
   Prefixes prefixes_;
   /// The event for which each aggregate last had to wait. It is kept across claims.
   std::map<Candidate::AggregateKey, std::int64_t> blockers_;

@@ -1,3 +1,6 @@
+// Works out which privileges a relay needs on the tables of a database server, and reports missing ones as findings of
+// `waybill doctor`.
+
 #include "remote/remote_rights.hpp"
 
 #include "common/counters.hpp"

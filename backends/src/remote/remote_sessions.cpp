@@ -1,3 +1,5 @@
+// Asks a database server about the other sessions that block ours, so that an error message can name them.
+
 #include "remote/remote_sessions.hpp"
 
 #include "common/text_lists.hpp"

@@ -1,3 +1,6 @@
+// Implements remote::Store, the part of a store that MySQL, MariaDB and PostgreSQL share: running and retrying
+// transactions, reconnecting, following a failover, and waiting for work.
+
 #include "remote/remote_store.hpp"
 
 #include <poll.h>
@@ -22,7 +25,7 @@ constexpr std::chrono::seconds kAskRoleEvery{1};
 constexpr std::chrono::seconds kAskRoleWhileIdle{10};
 constexpr const char* kIdleWait = "idle wait";
 
-void pause_before(int attempt) {
+void sleep_before_retry(int attempt) {
   thread_local std::minstd_rand random{std::random_device{}()};
   const int most = 1 << std::min(attempt, 7);  // ms
   std::this_thread::sleep_for(std::chrono::milliseconds{std::uniform_int_distribution<int>{1, most}(random)});
@@ -35,7 +38,7 @@ Store::Session::Session(std::unique_ptr<Connection> opened, const Settings& sett
       table(open_table(*connection, settings)),
       seed_index(connection->claim_index_has_tries(table->rows())) {}
 
-Store::Cursors::Cursors(const Shared& shared)
+Store::Cursors::Cursors(const SharedConnectionState& shared)
     : session(shared.sessions),
       scanner(*shared.session->connection, *shared.session->table, shared.session->seed_index),
       watch(shared.session->table->rows(), shared.session->seed_index) {}
@@ -86,7 +89,7 @@ void Store::limit_transactions(Duration lease) {
 
 std::shared_ptr<void> Store::share_connection(std::shared_ptr<void> other) {
   if (other == nullptr) return shared_;
-  shared_ = std::static_pointer_cast<Shared>(std::move(other));
+  shared_ = std::static_pointer_cast<SharedConnectionState>(std::move(other));
   cursors_->session = 0;  // The next piece of work renews them.
   return shared_;
 }
@@ -137,12 +140,12 @@ void Store::run_guarded(const char* doing, const Task& task) {
     try {
       if (session == nullptr || session->is_broken) open();
       if (cursors_->session != shared_->sessions) renew_cursors();
-      const backends::WorkLevel level(depth_);
+      const backends::WorkLevel level(task_nesting_depth_);
       // A task that is already running must keep its connection.
-      if (depth_ == 1)
+      if (task_nesting_depth_ == 1)
         follow_primary(std::string_view{doing} == kIdleWait && !shared_->is_read_only ? kAskRoleWhileIdle
                                                                                       : kAskRoleEvery);
-      if (depth_ == 1) check_access(doing);
+      if (task_nesting_depth_ == 1) check_access(doing);
       connection().follow_clock();
       return task();
     } catch (const ServerError& error) {
@@ -161,7 +164,7 @@ void Store::run_guarded(const char* doing, const Task& task) {
     }
     if (session != nullptr && session->is_broken) continue;
     turn.unlock();
-    pause_before(attempt);
+    sleep_before_retry(attempt);
     turn.lock();
   }
 }

@@ -55,12 +55,12 @@ struct Settings {
 class Store : public backends::OpenStore {
  public:
   /// State that the store's operations keep between calls, even across a reconnect.
-  struct Memory {
+  struct StateBetweenCalls {
     /// Events whose settlement lost its COMMIT or timed out on a lock, and is not known to be recorded yet.
     std::set<std::int64_t> settled_apart{};
     std::int64_t newest_attempt{0};
-    std::int64_t trimmed_at{0};  ///< The value of newest_attempt at the last trim.
-    bool short_claim{false};     ///< The last claim saw everything and got fewer events than its limit.
+    std::int64_t trimmed_at{0};             ///< The value of newest_attempt at the last trim.
+    bool last_claim_was_exhaustive{false};  ///< The last claim saw everything and got fewer events than its limit.
     std::optional<ChangeTokens>
         change_tokens{};  ///< From the last claim or wait. If empty, the next wait ends at once.
     bool slow_replay_logged{false};
@@ -77,14 +77,14 @@ class Store : public backends::OpenStore {
             .default_attempts = default_attempts(settings_.table)};
   }
   [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
-  [[nodiscard]] Memory& memory() noexcept { return memory_; }
+  [[nodiscard]] StateBetweenCalls& memory() noexcept { return memory_; }
   [[nodiscard]] Connection& connection() { return *shared_->session->connection; }
   [[nodiscard]] ClaimScanner& scanner() { return cursors_->scanner; }
   /// Returns whether the claim index has retry_count as its third column.
   [[nodiscard]] bool seed_index() const { return shared_->session->seed_index; }
   backends::Table& table() override { return *shared_->session->table; }
   void start_over() override;
-  [[nodiscard]] WorkWatch& watch() { return cursors_->watch; }
+  [[nodiscard]] NewWorkDetector& watch() { return cursors_->watch; }
   [[nodiscard]] Timestamp now();
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
@@ -156,7 +156,7 @@ class Store : public backends::OpenStore {
     bool is_broken{false};
   };
   /// What the stores have in common that share a connection. `turn` guards the other members.
-  struct Shared {
+  struct SharedConnectionState {
     std::recursive_mutex turn;
     std::unique_ptr<Session> session;
     std::uint64_t sessions{0};                  ///< How many sessions have been opened so far.
@@ -166,10 +166,10 @@ class Store : public backends::OpenStore {
   };
   /// This store's own view of the events. It refers to one session, and must run no statement once that is gone.
   struct Cursors {
-    explicit Cursors(const Shared& shared);
-    std::uint64_t session;  ///< Shared::sessions at that time.
+    explicit Cursors(const SharedConnectionState& shared);
+    std::uint64_t session;  ///< SharedConnectionState::sessions at that time.
     ClaimScanner scanner;
-    WorkWatch watch;
+    NewWorkDetector watch;
   };
 
   [[nodiscard]] virtual std::unique_ptr<Connection> connect() = 0;
@@ -199,10 +199,10 @@ class Store : public backends::OpenStore {
   [[noreturn]] void rethrow_with(const char* doing, const StorageError& error) const;
 
   Settings settings_;
-  std::shared_ptr<Shared> shared_{std::make_shared<Shared>()};
+  std::shared_ptr<SharedConnectionState> shared_{std::make_shared<SharedConnectionState>()};
   std::optional<Cursors> cursors_;
-  int depth_{0};  ///< The number of tasks that are running. A task may call the store again.
-  Memory memory_;
+  int task_nesting_depth_{0};  ///< The number of tasks that are running. A task may call the store again.
+  StateBetweenCalls memory_;
   Pacer deep_check_pacer_{Pacing{10, Duration{0}, std::chrono::seconds{5}}, steady_time};
   // The server's time at its last answer, from which now() extrapolates while the server is unreachable.
   std::optional<Timestamp> known_time_;

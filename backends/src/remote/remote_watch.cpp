@@ -1,3 +1,7 @@
+// Tells an idle relay cheaply whether a database server may have something to claim. It reads the first few entries of
+// the claim index (the "front") and hashes them into "change tokens", which differ from the previous ones when there
+// may be new work.
+
 #include "remote/remote_watch.hpp"
 
 #include <algorithm>
@@ -34,7 +38,7 @@ bool IndexFront::lacks(Kind kind) const noexcept {
          std::none_of(entries.begin(), entries.end(), [&](const Entry& one) { return one.kind == kind; });
 }
 
-IndexFront WorkWatch::read_front() {
+IndexFront NewWorkDetector::read_front() {
   backends::Statement& query =
       statements_.get(statements_.text("index_front"), nullptr, {{"tries", seed_index_ ? "retry_count" : "0"}});
   IndexFront front;
@@ -48,29 +52,30 @@ IndexFront WorkWatch::read_front() {
   return front;
 }
 
-ChangeTokens WorkWatch::tokens_at_claim(const IndexFront& front, Timestamp now) {
+ChangeTokens NewWorkDetector::tokens_at_claim(const IndexFront& front, Timestamp now) {
   claimed_at_ = now;
   const ChangeTokens change_tokens = tokens_of(front);
-  known_waiting_ = waiting_;
+  known_waiting_ = not_yet_due_hash_;
   known_due_ = 0;
   return change_tokens;
 }
 
-ChangeTokens WorkWatch::change_tokens() {
-  return std::chrono::steady_clock::now() < count_again_ ? tokens_for_full_front() : tokens_of(read_front());
+ChangeTokens NewWorkDetector::change_tokens() {
+  return std::chrono::steady_clock::now() < next_count_at_ ? tokens_for_full_front() : tokens_of(read_front());
 }
 
-bool WorkWatch::has_other_changes() {
+bool NewWorkDetector::has_other_changes() {
   std::uint64_t expired = 0;
   for (const std::int64_t id : integers(statements_.named("expired").add(kFrontEntries)))
     expired = hashed_with(expired, id);
   const bool has_expired = std::exchange(known_expired_, expired) != expired && expired != 0;
-  const bool has_new_time = std::exchange(known_waiting_, waiting_) != waiting_ && waiting_ != 0;
-  return (is_cut_ && has_changes_beyond_front()) || has_expired || has_new_time;
+  const bool has_new_time =
+      std::exchange(known_waiting_, not_yet_due_hash_) != not_yet_due_hash_ && not_yet_due_hash_ != 0;
+  return (was_front_truncated_ && has_changes_beyond_front()) || has_expired || has_new_time;
 }
 
 // The first count is that of the new events, and the last that of the dead ones.
-bool WorkWatch::has_changes_beyond_front() {
+bool NewWorkDetector::has_changes_beyond_front() {
   const backends::Query row(statements_.named("claimable_counts").add(claimed_at_, claimed_at_));
   if (!row->next()) return false;
   const int last = row->columns() - 1;
@@ -81,28 +86,28 @@ bool WorkWatch::has_changes_beyond_front() {
   return std::exchange(known_dead_, dead).value_or(dead) > dead || has_due;
 }
 
-ChangeTokens WorkWatch::tokens_of(const IndexFront& front) {
+ChangeTokens NewWorkDetector::tokens_of(const IndexFront& front) {
   using enum IndexFront::Kind;
-  count_again_ = {};
-  waiting_ = 0;
-  is_cut_ = front.cut_at != end;
+  next_count_at_ = {};
+  not_yet_due_hash_ = 0;
+  was_front_truncated_ = front.cut_at != end;
   if (!front.has_all(scheduled)) {
     counts_ = 0;
     for (const backends::Query row(statements_.named("claimable_counts").add(claimed_at_, claimed_at_)); row->next();)
       for (int column = 0; column < row->columns(); ++column) counts_ = hashed_with(counts_, row->integer(column));
-    count_again_ = std::chrono::steady_clock::now() + kCountEvery;
+    next_count_at_ = std::chrono::steady_clock::now() + kCountEvery;
     return tokens_for_full_front();
   }
   ChangeTokens change_tokens;
   for (const IndexFront::Entry& one : front.entries) {
     const bool waits = one.kind == scheduled_later || one.kind == retry_later;
-    std::uint64_t& hash = waits ? waiting_ : one.kind == dead ? change_tokens.dead : change_tokens.due;
+    std::uint64_t& hash = waits ? not_yet_due_hash_ : one.kind == dead ? change_tokens.dead : change_tokens.due;
     hash = hashed_with(hashed_with(hash, one.id), static_cast<std::int64_t>(one.kind));
   }
   return change_tokens;
 }
 
-ChangeTokens WorkWatch::tokens_for_full_front() {
+ChangeTokens NewWorkDetector::tokens_for_full_front() {
   backends::Statement& query =
       statements_.get(statements_.text("last_due"), nullptr, {{"by_tries", seed_index_ ? "retry_count DESC," : ""}});
   ChangeTokens change_tokens{.due = counts_};

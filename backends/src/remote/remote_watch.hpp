@@ -49,9 +49,10 @@ struct ChangeTokens {
 /// Changes beyond the IndexFront, such as a retry that becomes due, do not show in the tokens until the next claim. If
 /// due events that nobody takes fill the whole IndexFront, new events would never appear in it. The tokens then hash
 /// the newest due events instead, and the counts of all kinds, which are refreshed ten times a second.
-class WorkWatch {
+class NewWorkDetector {
  public:
-  WorkWatch(backends::Statements& statements, bool seed_index) : statements_(statements), seed_index_(seed_index) {}
+  NewWorkDetector(backends::Statements& statements, bool seed_index)
+      : statements_(statements), seed_index_(seed_index) {}
 
   [[nodiscard]] IndexFront read_front();
   /// Returns the tokens for a claim that begins at `now` with this front.
@@ -70,9 +71,9 @@ class WorkWatch {
   bool seed_index_;
   Timestamp claimed_at_{};
   std::uint64_t counts_{0};  ///< A hash of the last counts.
-  std::chrono::steady_clock::time_point count_again_{};
-  bool is_cut_{false};        ///< There were more events than the last front had.
-  std::uint64_t waiting_{0};  ///< A hash of the front's events that are not due yet.
+  std::chrono::steady_clock::time_point next_count_at_{};
+  bool was_front_truncated_{false};    ///< There were more events than the last front had.
+  std::uint64_t not_yet_due_hash_{0};  ///< A hash of the front's events that are not due yet.
   // The state that has_other_changes() last reported or that a claim has seen, so that each change is reported once.
   std::uint64_t known_waiting_{0};
   std::uint64_t known_expired_{0};

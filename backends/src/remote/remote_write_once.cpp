@@ -1,4 +1,5 @@
-// Write-once delivery from a database server. common/claim/write_once_rows.hpp explains it.
+// Write-once delivery from a database server: a relay reads new events without claiming them, and updates their rows
+// only after the delivery. common/claim/write_once_rows.hpp explains how that stays safe.
 
 #include <limits>
 

@@ -1,3 +1,6 @@
+// Implements BatchWriter, which appends events to the outbox on a database server so that each event number is stored
+// once, even if several writers insert it at the same time.
+
 #include "remote/remote_writer.hpp"
 
 #include <algorithm>
@@ -38,15 +41,16 @@ BatchWriter::BatchWriter(backends::Batch& batch, std::size_t statement_bytes)
   given_ids_.resize(events_.size());
   std::unordered_map<std::string_view, std::size_t> seen;
   for (std::size_t index = 0; index < events_.size(); ++index)
-    (seen.try_emplace(events_[index].event_no, index).second ? firsts_ : repeated_).push_back(index);
+    (seen.try_emplace(events_[index].event_no, index).second ? first_occurrences_ : repeated_occurrences_)
+        .push_back(index);
 }
 
 std::vector<AppendResult> BatchWriter::run(Statements& statements) {
   results_.assign(events_.size(), AppendResult{});
   const std::vector<std::int64_t> earlier_ids = given_ids_;
-  written_.clear();
-  most_rows_ = kMostRows;
-  Rows missing = firsts_;
+  inserted_rows_.clear();
+  max_rows_per_insert_ = kMostRows;
+  Rows missing = first_occurrences_;
   int rounds_without_progress = 0;
   for (bool is_first = true; !insert(statements, missing); is_first = false) {
     const std::size_t before = missing.size();
@@ -72,11 +76,12 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
 /// INSERT of its own, so that none is deleted twice.
 void BatchWriter::delete_out_of_order_rows(Statements& statements, Rows& missing) {
   if (missing.empty() || events_[missing.front()].id) return;  // An id that is given decides the order by itself.
-  const auto overtakers =
-      std::partition(written_.begin(), written_.end(), [&](std::size_t index) { return index < missing.front(); });
-  if (overtakers == written_.end()) return;
+  const auto overtakers = std::partition(inserted_rows_.begin(), inserted_rows_.end(),
+                                         [&](std::size_t index) { return index < missing.front(); });
+  if (overtakers == inserted_rows_.end()) return;
   std::vector<std::int64_t> ids;
-  for (auto index = overtakers; index != written_.end(); ++index) ids.push_back(std::exchange(given_ids_[*index], 0));
+  for (auto index = overtakers; index != inserted_rows_.end(); ++index)
+    ids.push_back(std::exchange(given_ids_[*index], 0));
   try {
     statements.remove(statements.text("delete_rows"), ids);
   } catch (const ServerError& error) {
@@ -86,10 +91,10 @@ void BatchWriter::delete_out_of_order_rows(Statements& statements, Rows& missing
         "the id of " + events_[missing.front()].event_no +
             " is taken, and keeping the batch in order needs DELETE; `waybill doctor` checks the sequence of the ids");
   }
-  missing.insert(missing.end(), overtakers, written_.end());
+  missing.insert(missing.end(), overtakers, inserted_rows_.end());
   std::sort(missing.begin(), missing.end());
-  written_.erase(overtakers, written_.end());
-  most_rows_ = 1;
+  inserted_rows_.erase(overtakers, inserted_rows_.end());
+  max_rows_per_insert_ = 1;
 }
 
 /// Deletes the inserted rows whose numbers turn out to be in the archive. This can't be checked before the INSERT: an
@@ -97,7 +102,7 @@ void BatchWriter::delete_out_of_order_rows(Statements& statements, Rows& missing
 /// visible.
 void BatchWriter::delete_archived_duplicates(Statements& statements, const std::vector<std::int64_t>& earlier_ids) {
   Rows inserted;
-  for (const std::size_t index : firsts_)
+  for (const std::size_t index : first_occurrences_)
     if (results_[index].status == AppendStatus::inserted) inserted.push_back(index);
   const std::vector<std::int64_t> new_ids = std::exchange(given_ids_, earlier_ids);
   const Rows staying = compare(statements, inserted, "find_archived_numbers");
@@ -143,7 +148,7 @@ void BatchWriter::set_result_from_stored(const Event& stored, std::size_t index)
 
 /// Sets the results of the events whose number occurs earlier in the batch, by comparing them with the stored event.
 void BatchWriter::set_results_of_repeated(Statements& statements) {
-  for (const std::size_t index : repeated_) {
+  for (const std::size_t index : repeated_occurrences_) {
     const Rows one{index};
     if (compare(statements, one, "find_numbers").empty()) continue;
     if (compare(statements, one, "find_archived_numbers").empty()) continue;
@@ -156,7 +161,7 @@ void BatchWriter::set_results_of_repeated(Statements& statements) {
 bool BatchWriter::insert(Statements& statements, const Rows& rows) {
   for (std::size_t begin = 0; begin < rows.size();) {
     std::size_t count = 0;
-    for (std::size_t bytes = 0; count < most_rows_ && begin + count < rows.size(); ++count) {
+    for (std::size_t bytes = 0; count < max_rows_per_insert_ && begin + count < rows.size(); ++count) {
       const NewEvent& event = events_[rows[begin + count]];
       bytes += bytes_of(event);
       if (count > 0 && (bytes > statement_bytes_ || !event.id != !events_[rows[begin]].id)) break;
@@ -190,7 +195,7 @@ bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_
 void BatchWriter::note_inserted(std::size_t index, std::int64_t id) {
   results_[index] = {AppendStatus::inserted, id, {}};
   given_ids_[index] = id;
-  written_.push_back(index);
+  inserted_rows_.push_back(index);
 }
 
 }  // namespace waybill::remote

@@ -61,10 +61,10 @@ class BatchWriter {
   void delete_archived_duplicates(Statements& statements, const std::vector<std::int64_t>& earlier_ids);
 
   std::size_t statement_bytes_;
-  Rows firsts_;               ///< For each event number, the first event of the batch that has it.
-  Rows repeated_;             ///< The events whose number occurs earlier in the batch.
-  Rows written_;              ///< The rows that this run has inserted.
-  std::size_t most_rows_{0};  ///< The size of one INSERT.
+  Rows first_occurrences_;              ///< For each event number, the first event of the batch that has it.
+  Rows repeated_occurrences_;           ///< The events whose number occurs earlier in the batch.
+  Rows inserted_rows_;                  ///< The rows that this run has inserted.
+  std::size_t max_rows_per_insert_{0};  ///< The size of one INSERT.
   std::vector<AppendResult> results_;
   std::vector<std::int64_t>& given_ids_;  ///< Refers to Batch::given_ids.
 };

@@ -29,10 +29,10 @@ class BatchedIo {
   /// Tells the VFS, for its lifetime, which work is running.
   class Scope {
    public:
-    Scope(BatchedIo& io, Work work) : io_(io) { io_.work_ = work; }
+    Scope(BatchedIo& io, Work work) : io_(io) { io_.current_work_ = work; }
     ~Scope() {
-      io_.work_ = Work::other;
-      io_.unwritten_ = 0;  // Only work that has failed leaves any.
+      io_.current_work_ = Work::other;
+      io_.buffered_byte_count_ = 0;  // Only work that has failed leaves any.
     }
     Scope(const Scope&) = delete;
     Scope& operator=(const Scope&) = delete;
@@ -48,13 +48,14 @@ class BatchedIo {
   [[nodiscard]] int flush() noexcept;
 
   sqlite3_vfs vfs_{};
-  sqlite3_vfs* below_{nullptr};
-  Work work_{Work::other};
-  std::unique_ptr<char[]> bytes_;  ///< The first `unwritten_` of them belong at `offset_` of `target_`.
-  int unwritten_{0};
-  sqlite3_int64 offset_{0};
-  sqlite3_file* target_{nullptr};
-  std::uint64_t epoch_{1};  ///< Data that was read ahead is stale once this has changed.
+  sqlite3_vfs* underlying_vfs_{nullptr};
+  Work current_work_{Work::other};
+  std::unique_ptr<char[]>
+      write_buffer_;  ///< The first `buffered_byte_count_` of them belong at `buffered_offset_` of `buffered_file_`.
+  int buffered_byte_count_{0};
+  sqlite3_int64 buffered_offset_{0};
+  sqlite3_file* buffered_file_{nullptr};
+  std::uint64_t read_ahead_epoch_{1};  ///< Data that was read ahead is stale once this has changed.
 };
 
 }  // namespace waybill::sqlite

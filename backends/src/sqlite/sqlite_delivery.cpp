@@ -117,12 +117,12 @@ bool is_written_directly(Store& store) { return store.table().traits().other_wri
 
 /// Decides whether a commit is synced at once. A single success may wait for the next commit's sync, provided that the
 /// previous success is on disk. A power cut then repeats at most one event.
-Sync sync_for(Store& store, std::span<const Settlement> settlements) {
+Sync sync_mode_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
   const bool may_defer_sync = lone.command == Command::succeed && is_written_directly(store) &&
-                              lone.token.id > store.session().deferred.unsynced_behind;
+                              lone.token.id > store.session().deferred.newest_id_at_unsynced_settlement;
   return may_defer_sync ? Sync::later : Sync::now;
 }
 
@@ -130,10 +130,10 @@ Sync sync_for(Store& store, std::span<const Settlement> settlements) {
 template <class Work>
 auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<const Settlement> settlements,
                     Work work) {
-  const Sync sync = sync_for(store, settlements);
+  const Sync sync = sync_mode_for(store, settlements);
   auto result = store.write_for(purpose, doing, work, sync);
   if (sync == Sync::later && !settlements.empty())
-    store.session().deferred.unsynced_behind = store.session().mark.value();
+    store.session().deferred.newest_id_at_unsynced_settlement = store.session().mark.value();
   return result;
 }
 
@@ -156,12 +156,12 @@ bool settle_unwritten_probe(Store& store, const Settlement& settlement) {
 SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp now) {
   if (settle_unwritten_probe(store, settlement)) return SettleStatus::applied;
   const Token& token = settlement.token;
-  Statement& row = store.rows().get(backends::settle_text(store.rows(), settlement));
+  Statement& row = store.rows().get(backends::settle_statement_sql(store.rows(), settlement));
   const std::string reason = store.reserve().reason_to_keep(settlement.reason, token.owner);
   row.add(token.id, token.version, token.owner, now);
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
-  if (const auto charge = backends::charge_of(settlement)) row.add(charge->attempts, charge->limit);
+  if (const auto charge = backends::attempt_charge_of(settlement)) row.add(charge->attempts, charge->limit);
   // Otherwise no token could match.
   if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);
   if (row.run() == 0) return SettleStatus::fenced;
@@ -171,10 +171,11 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   return SettleStatus::applied;
 }
 
-bool succeed_together(Store& store, backends::SettleRun run, Timestamp now) {
+bool record_successes_in_one_update(Store& store, backends::SettleRun run, Timestamp now) {
   const Token& token = run.front()->token;
   Statement& rows = store.rows().get(update_for(store.rows(), queries::settle_succeed_rows, run.size()));
-  if (rows.add_list(run, backends::settled_id).add(token.version, token.owner, now).run() != run.size()) return false;
+  if (rows.add_list(run, backends::event_id_of_settlement).add(token.version, token.owner, now).run() != run.size())
+    return false;
   for (const Settlement* settlement : run) store.scanner().hint(settlement->token.id);
   return true;
 }
@@ -185,9 +186,9 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
   const auto longest = [](const Settlement& one) -> std::size_t {
     return one.command == Command::succeed ? SIZE_MAX : 1;
   };
-  std::vector<SettleStatus> statuses =
-      backends::settle_in_runs(settlements, backends::addresses_of(settlements), rows, longest, [&](auto run) {
-        return run.size() > 1 ? succeed_together(store, run, time)
+  std::vector<SettleStatus> statuses = backends::settle_in_runs(
+      settlements, backends::pointers_to_settlements(settlements), rows, longest, [&](auto run) {
+        return run.size() > 1 ? record_successes_in_one_update(store, run, time)
                               : settle_one(store, *run.front(), time) == SettleStatus::applied;
       });
   store.table().show_settled(settlements, statuses);
@@ -213,14 +214,14 @@ void resolve_text_blob_duplicates(Store& store, ClaimResult& claimed) {
 }
 
 /// Returns true if nothing can become claimable without a commit. Searches and sweeps would have to run again.
-bool is_at_rest(Store& store, const ClaimResult& claimed) {
+bool needs_commit_for_new_work(Store& store, const ClaimResult& claimed) {
   return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
          is_written_directly(store) && !store.scanner().has_passed_rows() &&
          !first_integer(store.rows().get(queries::expired).add(Timestamp::max(), 1));
 }
 
 ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  store.scanner().pass_over(store.passed_rows());
+  store.scanner().set_rows_to_skip(store.passed_rows());
   const bool writes = !(request.probe && request.limit == 1 && is_written_directly(store) && may_lose_claims(store));
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   const std::int64_t version = store.connection().data_version();
@@ -239,8 +240,8 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
     store.scanner().hint(result.events.front().id);
   }
   if (is_written_directly(store)) resolve_text_blob_duplicates(store, result);
-  backends::note_claimed(store.table(), result.events);
-  result.at_rest = is_at_rest(store, result);
+  backends::queue_unoffered_claimed_events(store.table(), result.events);
+  result.at_rest = needs_commit_for_new_work(store, result);
   store.session().seen_version = version;
   return result;
 }
@@ -257,7 +258,7 @@ void prepare_claim(Store& store, const ClaimRequest& request) {
 
 /// Calls `step` for all items, in as few parts as the disk has room for.
 template <class Item, class Step>
-std::vector<SettleStatus> all_fitting(Store& store, std::span<const Item> items, Step step) {
+std::vector<SettleStatus> settle_in_parts_that_fit(Store& store, std::span<const Item> items, Step step) {
   std::vector<SettleStatus> statuses;
   for (std::size_t most = items.size(); statuses.size() < items.size(); most *= 2)
     most = store.fitting(std::min(most, items.size() - statuses.size()), purge_for_room, [&](std::size_t count) {
@@ -295,19 +296,19 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   prepare_claim(store, request);
   ClaimResult result;
   ClaimRequest part = request;
-  const std::size_t room = store.guarded("claim", [&] { return store.session().claim_room; });
+  const std::size_t room = store.guarded("claim", [&] { return store.session().claim_limit_on_full_disk; });
   const std::size_t fitted = store.fitting(std::min(request.limit, room), purge_for_room, [&](std::size_t most) {
     part.limit = most;
     result = write_delivery(store, Purpose::change, "claim", {}, [&] { return claim_within(store, part); });
   });
-  store.session().claim_room = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
+  store.session().claim_limit_on_full_disk = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
   store.session().changed = false;
   return result;
 }
 
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
-  auto statuses = all_fitting(store, settlements, [&](std::span<const Settlement> part) {
+  auto statuses = settle_in_parts_that_fit(store, settlements, [&](std::span<const Settlement> part) {
     return backends::settle_with_fallback([&](Batching rows) {
       return write_delivery(store, Purpose::settle, "settle", part, [&] { return settle_within(store, part, rows); });
     });
@@ -325,7 +326,8 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
     half.claimed.more = true;
     return half;
   };
-  if (store.guarded("exchange", [&] { return store.session().claim_room; }) < request.limit) return apart();
+  if (store.guarded("exchange", [&] { return store.session().claim_limit_on_full_disk; }) < request.limit)
+    return apart();
   ExchangeResult result;
   try {
     result = backends::settle_with_fallback([&](Batching rows) {
@@ -349,7 +351,7 @@ std::vector<SettleStatus> complete_events(Store& store, std::span<const Completi
     add_to_counter(store.rows(), "rollup_turn", 1);
     return counter(store.rows(), "rollup_cursor");
   };
-  return all_fitting(store, events, [&](std::span<const Completion> part) {
+  return settle_in_parts_that_fit(store, events, [&](std::span<const Completion> part) {
     // When to sync depends only on whether this is one success, and of which event.
     const std::vector<Settlement> successes(std::min<std::size_t>(part.size(), 2),
                                             {{part.front().id, 0, {}}, Command::succeed, std::nullopt, {}});
@@ -362,7 +364,7 @@ std::vector<SettleStatus> complete_events(Store& store, std::span<const Completi
 }
 
 std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease) {
-  return all_fitting(store, tokens, [&](std::span<const Token> part) {
+  return settle_in_parts_that_fit(store, tokens, [&](std::span<const Token> part) {
     return store.write("extend", [&] {
       std::vector<SettleStatus> statuses;
       const Timestamp time = store.now();

@@ -1,4 +1,6 @@
-// The waybill_…() functions of this SQL are in sqlite_table.cpp and sqlite_time_forms.cpp.
+// Generates the SQL fragments with which Waybill reads and writes an application's existing table in SQLite.
+// common/dialect.hpp says what each method must return. The waybill_…() functions in this SQL are defined in
+// sqlite_table.cpp and sqlite_time_forms.cpp.
 
 #include "sqlite/sqlite_dialect.hpp"
 
@@ -32,7 +34,7 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
   std::string written(std::string_view name, const std::string& value) const override {
     const bool in_row = !value.starts_with('?');
     std::string samples;
-    for (const Column* one : alike(name)) {
+    for (const Column* one : columns_in_same_format(name)) {
       if (in_row) samples += ", " + dialect_.in_row(*one);
       samples += ", (SELECT sample FROM (SELECT " + dialect_.quoted(one->name) + " AS sample FROM " + source_ +
                  " LIMIT 32) WHERE sample NOT IN (0, '', '0'))";
@@ -99,7 +101,7 @@ class SqliteDialect final : public backends::Dialect {
   std::string hex_of(const std::string& text) const override {
     return "CASE WHEN " + text + " IS NOT NULL THEN HEX(" + text + ") END";
   }
-  std::string unicode(const std::string& text) const override { return text; }
+  std::string as_comparable_text(const std::string& text) const override { return text; }
   std::string clipped(const std::string& text) const override { return text; }
   std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = front;
@@ -108,13 +110,13 @@ class SqliteDialect final : public backends::Dialect {
   }
 
   bool may_hold_bytes(const Column& column) const override { return column.computed.empty(); }
-  bool may_be_long(const Column& /*column*/) const override { return false; }
-  bool is_text_in_updates(const Column& /*column*/) const override { return true; }
+  bool may_exceed_kept_length(const Column& /*column*/) const override { return false; }
+  bool can_read_text_in_update(const Column& /*column*/) const override { return true; }
   std::string is_utf8(const Column& column) const override {
     const std::string value = in_row(column);
     return "(typeof(" + value + ") <> 'blob' OR waybill_is_utf8(" + value + "))";
   }
-  std::string is_int(const Column& column) const override {
+  std::string is_int32_condition(const Column& column) const override {
     const std::string value = in_row(column);
     return "(" + value + " = " + as_int(column) + " AND " + value + " + 0 BETWEEN -2147483648 AND 2147483647)";
   }
@@ -125,7 +127,7 @@ class SqliteDialect final : public backends::Dialect {
     return text_of("CASE typeof(" + value + ") WHEN 'blob' THEN COALESCE(waybill_text(" + value +
                    "), '0x' || LOWER(HEX(" + value + "))) ELSE " + value + " END");
   }
-  std::string as_raw(const std::string& front, const Column& column) const override {
+  std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const std::string value = in_row(column);
     return front + " || CASE typeof(" + value + ") WHEN 'null' THEN " + letter_sql(RawKind::null) +
            " WHEN 'blob' THEN " + letter_sql(RawKind::hex_bytes) + " || HEX(" + value + ") ELSE " +
@@ -137,7 +139,7 @@ class SqliteDialect final : public backends::Dialect {
     return "CASE WHEN JSON_VALID(" + text + ") THEN CASE WHEN JSON_TYPE(" + text + ", " + where +
            ") IN ('text', 'null') THEN " + text + " ->> " + where + " ELSE " + text + " -> " + where + " END END";
   }
-  std::string is_stored_integer(const Column& column) const override {
+  std::string stored_integer_condition(const Column& column) const override {
     return "typeof(" + in_row(column) + ") = 'integer'";
   }
   std::string as_parameter(const Column& column) const override { return in_row(column); }
@@ -179,10 +181,10 @@ class SqliteDialect final : public backends::Dialect {
   }
   std::string indexed(const Column& copy) const override { return quoted(copy.name); }
   // The sign takes the value's affinity away. Otherwise the copy would be converted, and its index be useless.
-  std::string as_copy(const std::string& value, const Column& copy) const override {
+  std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     return copy.type == "text" ? "+" + value : value;
   }
-  std::string is_original(const Column& original, const Column& copy) const override {
+  std::string matches_copy_condition(const Column& original, const Column& copy) const override {
     return in_row(original) + " = c." + quoted(copy.name);
   }
   std::string drop_trigger(const std::string& name) const override { return "DROP TRIGGER " + quoted(name); }

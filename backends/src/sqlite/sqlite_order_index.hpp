@@ -18,23 +18,26 @@ class OrderIndex {
 
   /// Returns whether create() must be called before a claim. `may_defer` says that the claim is a write-once relay's.
   [[nodiscard]] bool is_missing(Ordering ordering, bool may_defer) {
-    if (ordering == Ordering::aggregate && known_ != Known::whole && (!may_defer || is_file_large())) ask_for_whole();
-    return wants_whole_ || (ordering == Ordering::aggregate && known_ == Known::none);
+    if (ordering == Ordering::aggregate && known_index_ != KnownIndex::whole && (!may_defer || is_file_large()))
+      ask_for_whole();
+    return wants_whole_index_ || (ordering == Ordering::aggregate && known_index_ == KnownIndex::none);
   }
   /// Call it in a write transaction, and note_created() after its commit. The whole index is never dropped, because
   /// a relay of an earlier release relies on it once it has seen it.
   void create() {
-    wants_whole_ = wants_whole_ || has_index(statements_, kWhole);
-    if (!wants_whole_) return ensure_index(statements_, kHeld, sql::sqlite::held_index);
+    wants_whole_index_ = wants_whole_index_ || has_index(statements_, kWhole);
+    if (!wants_whole_index_) return ensure_index(statements_, kHeld, sql::sqlite::held_index);
     ensure_index(statements_, kWhole, sql::sqlite::order_index);
     if (has_index(statements_, kHeld)) statements_.get(sql::sqlite::forget_held_index).run();
   }
-  void note_created() noexcept { known_ = std::exchange(wants_whole_, false) ? Known::whole : Known::held; }
-  void ask_for_whole() noexcept { wants_whole_ = true; }
+  void note_created() noexcept {
+    known_index_ = std::exchange(wants_whole_index_, false) ? KnownIndex::whole : KnownIndex::held;
+  }
+  void ask_for_whole() noexcept { wants_whole_index_ = true; }
 
   /// Call it in the claim's transaction, since another connection may have replaced the index.
   [[nodiscard]] bool is_whole() {
-    if (known_ == Known::whole) return true;
+    if (known_index_ == KnownIndex::whole) return true;
     if (!has_index(statements_, kWhole)) return false;
     ask_for_whole();
     return true;
@@ -43,22 +46,22 @@ class OrderIndex {
   /// If the file has grown too large to defer the whole index any longer, makes the next claim create it and returns
   /// true.
   [[nodiscard]] bool ask_if_overdue() {
-    if (known_ != Known::whole && is_file_large() && is_deferred()) ask_for_whole();
-    return wants_whole_;
+    if (known_index_ != KnownIndex::whole && is_file_large() && is_deferred()) ask_for_whole();
+    return wants_whole_index_;
   }
 
  private:
   static constexpr std::string_view kWhole = "idx_outbox_order";
   static constexpr std::string_view kHeld = "idx_outbox_held";
   /// Creating an index reads the whole table, and the application can't write meanwhile. This bounds that time.
-  static constexpr std::int64_t kMostPages = 131'072;
-  enum class Known { none, held, whole };
+  static constexpr std::int64_t kMaxPagesToIndex = 131'072;
+  enum class KnownIndex { none, held, whole };
 
-  [[nodiscard]] bool is_file_large() { return statements_.integer("PRAGMA page_count") > kMostPages; }
+  [[nodiscard]] bool is_file_large() { return statements_.integer("PRAGMA page_count") > kMaxPagesToIndex; }
 
   Statements& statements_;
-  Known known_{Known::none};
-  bool wants_whole_{false};
+  KnownIndex known_index_{KnownIndex::none};
+  bool wants_whole_index_{false};
 };
 
 }  // namespace waybill::sqlite

@@ -1,3 +1,6 @@
+// Implements Pace, which makes Waybill pause after it has held SQLite's write lock for a while. SQLite has no queue for
+// that lock, so other programs would otherwise hardly ever get it.
+
 #include "sqlite/sqlite_pace.hpp"
 
 #include <fcntl.h>
@@ -25,44 +28,48 @@ Pace::Time busy_handler_sleep_after(Pace::Time waited) {
 }  // namespace
 
 Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared) {
-  const Time free_from = released_ >= taken_ ? released_ : now;  // The holder may not have reported yet, or died.
-  uncompensated_ += free_from - taken_ - (now - free_from) / kPausePerWork;
-  if (has_missed(commits)) sharing_until_ = std::max(now, since_) + kSharingLasts;
+  const Time free_from =
+      lock_released_at_ >= lock_taken_at_ ? lock_released_at_ : now;  // The holder may not have reported yet, or died.
+  lock_time_without_pause_ += free_from - lock_taken_at_ - (now - free_from) / kPausePerWork;
+  if (has_uncounted_commits(commits)) sharing_until_ = std::max(now, work_started_at_) + kSharingLasts;
   commits_ = std::uint64_t{commits} + 1;
-  taken_ = now;
-  if (now < since_ || uncompensated_ <= Time{0}) {
-    uncompensated_ = Time{0};
-    since_ = std::max(since_, now);
-    return since_ - now;
+  lock_taken_at_ = now;
+  if (now < work_started_at_ || lock_time_without_pause_ <= Time{0}) {
+    lock_time_without_pause_ = Time{0};
+    work_started_at_ = std::max(work_started_at_, now);
+    return work_started_at_ - now;
   }
-  const bool sharing = since_ < sharing_until_;
-  const bool due =
-      sharing ? uncompensated_ >= kSharedStretch : uncompensated_ >= kQuietStretch / 2 && now - since_ >= kQuietStretch;
+  const bool sharing = work_started_at_ < sharing_until_;
+  const bool due = sharing ? lock_time_without_pause_ >= kSharedStretch
+                           : lock_time_without_pause_ >= kQuietStretch / 2 && now - work_started_at_ >= kQuietStretch;
   if (!due) return Time{0};
   Time pause{0};
   if (sharing || is_shared())
-    pause = std::clamp(sharing ? uncompensated_ * kPausePerWork : Time{0},
-                       busy_handler_sleep_after(now - since_) + kTimeToWake, kLongestPause);
-  uncompensated_ = Time{0};
-  since_ = now + pause;
+    pause = std::clamp(sharing ? lock_time_without_pause_ * kPausePerWork : Time{0},
+                       busy_handler_sleep_after(now - work_started_at_) + kTimeToWake, kLongestPause);
+  lock_time_without_pause_ = Time{0};
+  work_started_at_ = now + pause;
   return pause;
 }
 
 void Pace::release(Time now, std::uint64_t committed) {
-  released_ = now;
+  lock_released_at_ = now;
   commits_ = commits_ - 1 + committed;  // take() has counted one in advance.
 }
 
-bool Pace::is_busy() const { return uncompensated_ >= kSharedStretch / 2 || since_ > taken_; }
+bool Pace::is_busy() const {
+  return lock_time_without_pause_ >= kSharedStretch / 2 || work_started_at_ > lock_taken_at_;
+}
 
-bool Pace::has_missed(std::uint32_t commits) const {
-  return taken_ != Time{0} && static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(commits_)) > 0;
+bool Pace::has_uncounted_commits(std::uint32_t commits) const {
+  return lock_taken_at_ != Time{0} && static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(commits_)) > 0;
 }
 
 bool Pace::supersedes(const Pace& own, Time now) const {
   const auto within = [](Time time, Time latest) { return time >= Time{0} && time <= latest; };
-  return taken_ > own.taken_ && within(taken_, now) && within(released_, now) && within(uncompensated_, now) &&
-         within(since_, now + kLongestPause) && within(sharing_until_, now + kLongestPause + kSharingLasts);
+  return lock_taken_at_ > own.lock_taken_at_ && within(lock_taken_at_, now) && within(lock_released_at_, now) &&
+         within(lock_time_without_pause_, now) && within(work_started_at_, now + kLongestPause) &&
+         within(sharing_until_, now + kLongestPause + kSharingLasts);
 }
 
 // Each connection in WAL mode holds a shared lock on the file. The test uses SQLite's own descriptor, because closing

@@ -28,17 +28,17 @@ class Pace {
   /// Returns whether the lock was recently held so long that a pause may follow.
   [[nodiscard]] bool is_busy() const;
   /// Returns whether the file has commits that this object has not counted.
-  [[nodiscard]] bool has_missed(std::uint32_t commits) const;
+  [[nodiscard]] bool has_uncounted_commits(std::uint32_t commits) const;
   /// Returns whether this value, read from a file, is newer than `own` and neither damaged nor from another boot.
   [[nodiscard]] bool supersedes(const Pace& own, Time now) const;
 
  private:
-  Time since_{0};  ///< The start of the current stretch of work, or during a pause of the next one.
-  Time taken_{0};
-  Time released_{0};
-  Time uncompensated_{0};     ///< The time holding the lock that no pause has made up for yet.
-  Time sharing_until_{0};     ///< Until then, another program counts as an active writer.
-  std::uint64_t commits_{0};  ///< The file's commit count once the last holder is done.
+  Time work_started_at_{0};  ///< The start of the current stretch of work, or during a pause of the next one.
+  Time lock_taken_at_{0};
+  Time lock_released_at_{0};
+  Time lock_time_without_pause_{0};  ///< The time holding the lock that no pause has made up for yet.
+  Time sharing_until_{0};            ///< Until then, another program counts as an active writer.
+  std::uint64_t commits_{0};         ///< The file's commit count once the last holder is done.
 };
 
 /// Returns true if another process has the file open, or this one more than `own` times, or that can't be told.

@@ -1,3 +1,6 @@
+// Converts between SqliteOptions and the rules (the settings that are kept in the store) of a SQLite file, and keeps a
+// copy of those rules outside the file.
+
 #include "sqlite/sqlite_rules.hpp"
 
 #include "sqlite/recovery/sqlite_mark.hpp"

@@ -1,3 +1,6 @@
+// Implements sqlite::Store, an open SQLite file: how it is opened and recovered, how a transaction gets the write lock
+// without starving other programs, and how it gets room on a full disk.
+
 #include "sqlite/sqlite_store.hpp"
 
 #include <algorithm>
@@ -24,7 +27,7 @@ SqliteOptions with_clock_and_boot(SqliteOptions options) {
   return options;
 }
 
-SqliteOptions completed(SqliteOptions options) {
+SqliteOptions with_derived_options(SqliteOptions options) {
   // A checkpoint is due at half of the WAL's share, so that one more transaction still fits.
   if (options.max_bytes != 0)
     options.checkpoint_pages = static_cast<std::uint32_t>(
@@ -60,11 +63,11 @@ class PacedHold {
         own_commits_(connection.own_commits()),
         changes_(sqlite3_total_changes(connection.handle())) {
     const std::uint32_t commits = connection.commits();
-    if (writers.pace.has_missed(commits)) writers.shares_pace = true;
+    if (writers.pace.has_uncounted_commits(commits)) writers.shares_pace = true;
     const Pace theirs = writers.shares_pace ? mark.pace() : Pace{};
     const Pace::Time now = pace_now();
     if (theirs.supersedes(writers.pace, now)) writers.pace = theirs;
-    rest_ = writers.pace.take(now, commits, [&] {
+    pause_duration_ = writers.pace.take(now, commits, [&] {
       // The check takes longer the more files are open: with a hundred stores, longer than the work itself.
       constexpr int kCacheTimePerCheck = 100;
       if (now < writers.company_known_until) return writers.shares_pace;
@@ -87,7 +90,7 @@ class PacedHold {
   PacedHold& operator=(const PacedHold&) = delete;
 
   /// Returns how long the lock must be left to others first.
-  [[nodiscard]] Duration rest() const noexcept { return rest_; }
+  [[nodiscard]] Duration rest() const noexcept { return pause_duration_; }
   /// Publishes the pace, or the next holder could take this commit for another program's.
   void before_commit() {
     if (sqlite3_total_changes(connection_.handle()) != changes_) share();
@@ -103,7 +106,7 @@ class PacedHold {
   HighMark& mark_;
   std::uint64_t own_commits_;
   int changes_;
-  Duration rest_{0};
+  Duration pause_duration_{0};
   bool shared_{false};
 };
 
@@ -117,16 +120,17 @@ Store::Session::Session(const SqliteOptions& options)
       table(open_table(connection, options)),
       scanner(table->rows()) {}
 
-Store::Store(const SqliteOptions& options) : asked_(with_clock_and_boot(options)), options_(completed(asked_)) {
+Store::Store(const SqliteOptions& options)
+    : requested_options_(with_clock_and_boot(options)), options_(with_derived_options(requested_options_)) {
   const backends::OptionRules asked = option_rules(options);
   const StoreRules copy = read_copy_of_rules(options);
   values_ = asked.values_by(asked.after_opening(copy, traits(), now()));
   // The last connection to close a file removes its WAL.
-  is_trusted_ = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
+  is_clean_stop_trusted_ = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
   const auto open_with_values = [&] {
-    const backends::WorkLevel level(depth_);
+    const backends::WorkLevel level(work_nesting_depth_);
     apply_values();
-    open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_trusted_));
+    open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_clean_stop_trusted_));
   };
   open_with_values();
   const bool writes = options_.mode != OpenMode::read_only;
@@ -148,16 +152,16 @@ Store::Store(const SqliteOptions& options) : asked_(with_clock_and_boot(options)
 
 void Store::apply_values() {
   session_.reset();
-  broken_ = true;
-  options_ = completed(with_values(asked_, values_));
+  must_reopen_ = true;
+  options_ = with_derived_options(with_values(requested_options_, values_));
 }
 
 void Store::follow_rules() {
-  if ((options_.max_events == 0 && options_.max_bytes == 0) || depth_ != 0) return;
+  if ((options_.max_events == 0 && options_.max_bytes == 0) || work_nesting_depth_ != 0) return;
   std::optional<std::string> note = guarded("note", [&] { return rows().note(note_name(table(), notes::kRules)); });
   if (note == rules_note_) return;
   rules_note_ = std::move(note);
-  const RuleValues ruled = option_rules(asked_).values_by(rules_in(rules_note_, asked_));
+  const RuleValues ruled = option_rules(requested_options_).values_by(rules_in(rules_note_, requested_options_));
   if (std::exchange(values_, ruled) == ruled) return;
   apply_values();
   guarded("open", [] {});
@@ -177,7 +181,7 @@ bool Store::open(bool damage_seen) {
 }
 
 bool Store::open_once(bool damage_seen) {
-  broken_ = true;
+  must_reopen_ = true;
   session_.reset();
   const std::string path = real_path_of(options_.path);  // The file may have moved and left a link.
   const bool cut_off = length_of(path + "-wal") != 0;    // The last connection to close a file removes its WAL.
@@ -197,12 +201,12 @@ bool Store::open_once(bool damage_seen) {
   table_name_ = table().traits().name;
   writers_ = WriterQueue::at(connection().real_path());
   wakeup_.follow(connection().wal_path());  // The path may lead to another file than before.
-  broken_ = false;
+  must_reopen_ = false;
   session_->cut_off = cut_off;
   if (options_.mode != OpenMode::read_only) report_losses(*this, recovery);
   reserve().tend();
   if (!recovery.fresh) return false;
-  appended_ = false;
+  has_appended_ = false;
   if (!recovery.set_aside.empty()) write_note(*this, notes::kQuarantined, recovery.set_aside);
   if (options_.log)
     options_.log(LogLevel::error,
@@ -217,13 +221,13 @@ bool Store::open_once(bool damage_seen) {
 // quarantined: that caller gets the error, to learn that its events are gone. After a salvage, which may have been
 // another program's, the task always runs again.
 void Store::run_recovering(const Task& task) {
-  const backends::WorkLevel level(depth_);
-  if (broken_) open(options_.verify);
+  const backends::WorkLevel level(work_nesting_depth_);
+  if (must_reopen_) open(options_.verify);
   try {
     return task();
   } catch (const StorageError& error) {
-    const bool had_appended = appended_;
-    if (depth_ > 1) throw;
+    const bool had_appended = has_appended_;
+    if (work_nesting_depth_ > 1) throw;
     // The user's table may have been altered. A new session reads what it is like now.
     if (error.code() == ErrorCode::schema && options_.table)
       open(false);
@@ -244,9 +248,9 @@ void Store::run_guarded(const char* doing, const Task& task) {
     const ErrorCode code = error.code();
     const bool is_refused = code == ErrorCode::denied && options_.mode != OpenMode::read_only;
     const bool disk_failed = is_refused || code == ErrorCode::unavailable || code == ErrorCode::outcome_unknown;
-    if (disk_failed || code == ErrorCode::corrupt) broken_ = true;
+    if (disk_failed || code == ErrorCode::corrupt) must_reopen_ = true;
     // The store was writable when it was opened, so this is an outage and no lack of rights.
-    if (disk_failed && depth_ == 0 && options_.mode != OpenMode::read_only &&
+    if (disk_failed && work_nesting_depth_ == 0 && options_.mode != OpenMode::read_only &&
         is_mounted_read_only(real_path_of(options_.path)))
       throw StorageError(is_refused ? ErrorCode::unavailable : code,
                          std::string(doing) + " on '" + options_.path +
@@ -270,7 +274,8 @@ void Store::run_read(const char* doing, const Task& task) {
 // With recover=salvage, checks the file once before this process can hand on any event, because SQLite returns some
 // damage as part of an event. A program that only appends, and may start anew for each event, is spared the check.
 void Store::verify_once() {
-  if (!options_.salvage || !recovers() || depth_ > 1 || is_trusted_ || writers_->is_verified) return;
+  if (!options_.salvage || !recovers() || work_nesting_depth_ > 1 || is_clean_stop_trusted_ || writers_->is_verified)
+    return;
   if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::routine))
     throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
   writers_->is_verified = true;
@@ -300,7 +305,7 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
       reserve().admit(purpose);
       hold.before_commit();
       transaction.commit();
-      appended_ = appended_ || purpose == Purpose::append;
+      has_appended_ = has_appended_ || purpose == Purpose::append;
       session_->mark.raise(last_id);
     } catch (...) {
       table().rolled_back();
@@ -314,7 +319,7 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
 }
 
 void Store::transact(Purpose purpose, const Task& work, Sync sync) {
-  out_of_room_ = false;
+  ran_out_of_room_ = false;
   require_in_place();
   if (purpose != Purpose::append) verify_once();
   connection().set_sync(sync);
@@ -340,7 +345,7 @@ void Store::transact_in_turn(Purpose purpose, const Task& work) {
       const bool emptied = reserve().empty_wal();
       // While a reader pins the WAL, new events would use up the reserve.
       if (!draw && (emptied || purpose != Purpose::append)) continue;
-      out_of_room_ = emptied;
+      ran_out_of_room_ = emptied;
       throw;
     }
   }

@@ -30,7 +30,7 @@ struct DeferredWrites {
 
   std::optional<Probe> probe{};
   /// The id of the newest event when a settlement was last left unsynced. Appending a newer event syncs it.
-  std::int64_t unsynced_behind{0};
+  std::int64_t newest_id_at_unsynced_settlement{0};
 };
 
 /// A store on one connection to a SQLite file. Any number of them may share the file, within and across processes.
@@ -51,11 +51,11 @@ class Store final : public backends::OpenStore {
     Reserve reserve;
     std::unique_ptr<backends::Table> table;
     ClaimScanner scanner;
-    std::int64_t seen_version{-1};            ///< The data_version at the last claim.
-    int seen_changes{0};                      ///< The rows that this connection had changed by then.
-    std::size_t claim_room{SIZE_MAX};         ///< On a full disk, a few more events than fitted last time.
-    bool published_index{false};              ///< The index is known to exist.
-    bool changed{true};                       ///< This connection has changed something since its last claim.
+    std::int64_t seen_version{-1};                   ///< The data_version at the last claim.
+    int seen_changes{0};                             ///< The rows that this connection had changed by then.
+    std::size_t claim_limit_on_full_disk{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
+    bool published_index{false};                     ///< The index is known to exist.
+    bool changed{true};                              ///< This connection has changed something since its last claim.
     bool cut_off{false};                      ///< The file had a WAL when it was opened, so it had not been closed.
     std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
     std::size_t removals_owed{0};             ///< How many more to remove to stay ahead of the writers.
@@ -67,7 +67,7 @@ class Store final : public backends::OpenStore {
 
   [[nodiscard]] const SqliteOptions& options() const noexcept { return options_; }
   /// Returns the options before the store's rules were applied to them.
-  [[nodiscard]] const SqliteOptions& asked_options() const noexcept { return asked_; }
+  [[nodiscard]] const SqliteOptions& requested_options() const noexcept { return requested_options_; }
   /// Rereads and applies the rules if the store has limits, since those make it delete events. Call it outside of other
   /// work.
   void follow_rules();
@@ -78,7 +78,7 @@ class Store final : public backends::OpenStore {
   /// Returns the limits that hold for the table. Call it within guarded().
   [[nodiscard]] Bounds bounds(const DropOrder* order = nullptr);
   /// Returns whether attempts are recorded now. On a nearly full disk, delivery needs the space.
-  [[nodiscard]] bool keeps_attempts() { return options_.attempts != 0 && !reserve().is_scarce(); }
+  [[nodiscard]] bool keeps_attempts() { return options_.attempts != 0 && !reserve().may_lack_room_to_deliver(); }
   [[nodiscard]] ClaimScanner& scanner() { return session_->scanner; }
   backends::Table& table() override { return *session_->table; }
   void start_over() override;
@@ -99,7 +99,7 @@ class Store final : public backends::OpenStore {
   /// Runs one write transaction, and then a checkpoint if one is due. Call it within guarded().
   void transact(Purpose purpose, const Task& work, Sync sync = Sync::now);
   /// Returns true, and clears that state, if the last write did not fit even with the reserve and an empty WAL.
-  [[nodiscard]] bool take_out_of_room() noexcept { return std::exchange(out_of_room_, false); }
+  [[nodiscard]] bool take_out_of_room() noexcept { return std::exchange(ran_out_of_room_, false); }
   /// Frees space when not even one event can be changed, and returns false if it can't. It may be nullptr.
   using LastResort = bool (*)(Store&);
   /// Calls `step(most)`, and again with smaller counts while the disk is too full. Returns the count that fitted.
@@ -121,19 +121,19 @@ class Store final : public backends::OpenStore {
   void transact_in_turn(Purpose purpose, const Task& work);
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
-  SqliteOptions asked_;
+  SqliteOptions requested_options_;
   RuleValues values_;                      ///< The option values after the rules were applied.
   std::optional<std::string> rules_note_;  ///< The rules' metadata entry as follow_rules() last read it.
   SqliteOptions options_;
-  bool is_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
+  bool is_clean_stop_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
   std::unique_ptr<Session> session_;
   std::string table_name_;  ///< The name that the table's notes are kept under. It outlasts a failed reopening.
   WakeUp wakeup_;
   std::shared_ptr<WriterQueue> writers_;
-  bool out_of_room_{false};
-  bool broken_{false};    ///< The next work reopens the file.
-  int depth_{0};          ///< The nesting of guarded work: see WorkLevel.
-  bool appended_{false};  ///< This store has appended to the file that is open.
+  bool ran_out_of_room_{false};
+  bool must_reopen_{false};    ///< The next work reopens the file.
+  int work_nesting_depth_{0};  ///< The nesting of guarded work: see WorkLevel.
+  bool has_appended_{false};   ///< This store has appended to the file that is open.
 };
 
 void create_subscription_tables(Store& store);

@@ -64,7 +64,7 @@ std::optional<Salvages> salvages_of(Statements& file) {
   if (time == 0) return std::nullopt;
   const std::string note = file.note(notes::kSalvaged).value_or("");
   return Salvages{static_cast<std::uint64_t>(counter(file, backends::kSalvageLostCounter)), Timestamp{Duration{time}},
-                  std::string(backends::time_and_text(note).second)};
+                  std::string(backends::split_time_and_text(note).second)};
 }
 
 std::vector<Finding> with_disk_finding(std::vector<Finding> findings, const Connection& connection) {

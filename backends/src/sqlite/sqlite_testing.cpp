@@ -34,15 +34,15 @@ WHERE id = ?)";
 class OutboxMirror {
  public:
   OutboxMirror(sqlite3* connection, std::shared_ptr<MemoryDatabase> copy)
-      : connection_(connection), copy_(std::move(copy)) {
+      : connection_(connection), memory_copy_(std::move(copy)) {
     sqlite::driver_of(connection_).execute(kWatchRows, "watch the outbox");
-    copy_->table.changed.emplace();
+    memory_copy_->table.changed.emplace();
   }
 
   /// Does nothing within a transaction, of which a real relay with its own connection would see nothing.
   void sync() {
     if (sqlite3_get_autocommit(connection_) == 0) return;
-    const std::lock_guard lock(copy_->mutex);
+    const std::lock_guard lock(memory_copy_->mutex);
     in_transaction([&] {
       sqlite::Statements statements(sqlite::driver_of(connection_));
       sync_rules(statements);
@@ -50,8 +50,8 @@ class OutboxMirror {
       write_rows(statements);
       statements.get("DELETE FROM waybill_test_changes").run();
     });
-    copy_->table.changed.emplace();
-    unsettled_ = copy_->table.unsettled();
+    memory_copy_->table.changed.emplace();
+    unsettled_ = memory_copy_->table.unsettled();
     total_changes_ = sqlite3_total_changes(connection_);
   }
 
@@ -60,8 +60,8 @@ class OutboxMirror {
   void prepare_step() {
     if (sqlite3_get_autocommit(connection_) == 0)
       throw StorageError(ErrorCode::invalid, "a transaction is still open; commit or roll back before the relay runs");
-    if (total_changes_ != sqlite3_total_changes(connection_) || unsettled_ != copy_->table.unsettled() ||
-        purged_ != copy_->purged ||
+    if (total_changes_ != sqlite3_total_changes(connection_) || unsettled_ != memory_copy_->table.unsettled() ||
+        purged_ != memory_copy_->purged ||
         version_ != sqlite::Statements(sqlite::driver_of(connection_)).integer("PRAGMA data_version"))
       sync();
   }
@@ -70,9 +70,10 @@ class OutboxMirror {
   std::vector<AppendResult> append(std::span<const NewEvent> events) {
     sync();
     std::vector<AppendResult> results;
-    in_transaction([&] { results = SqliteOutbox(connection_, {.clock = copy_->options.clock}).append(events); });
+    in_transaction([&] { results = SqliteOutbox(connection_, {.clock = memory_copy_->options.clock}).append(events); });
     for (std::size_t at = 0; at < events.size(); ++at)
-      if (events[at].create_time && results[at].status == AppendStatus::inserted) dated_.insert(results[at].id);
+      if (events[at].create_time && results[at].status == AppendStatus::inserted)
+        ids_with_create_time_.insert(results[at].id);
     sync();
     return results;
   }
@@ -92,7 +93,7 @@ class OutboxMirror {
   }
 
   void sync_rules(sqlite::Statements& statements) {
-    std::string& own = copy_->notes[std::string{notes::kRules}];
+    std::string& own = memory_copy_->notes[std::string{notes::kRules}];
     if (std::string stored = statements.note(notes::kRules).value_or(""); stored != rules_)
       own = std::move(stored);
     else if (own != rules_)
@@ -110,49 +111,52 @@ class OutboxMirror {
     }
     if (ids.empty()) return;
     for (const std::int64_t id : ids) read_row(statements, id);
-    copy_->dropped = static_cast<std::uint64_t>(counter(statements, "dropped"));
+    memory_copy_->dropped = static_cast<std::uint64_t>(counter(statements, "dropped"));
     for (const DroppedClass& one : sqlite::dropped_by_class(statements))
-      copy_->dropped_by_class[one.pattern] = one.events;
-    copy_->announce();
+      memory_copy_->dropped_by_class[one.pattern] = one.events;
+    memory_copy_->announce();
   }
 
   void read_row(sqlite::Statements& statements, std::int64_t id) {
     std::optional<Event> row =
         first_event(statements.get("SELECT {columns} FROM biz_outbox_event WHERE id = ? AND deleted = 0").add(id));
     if (const auto known = rows_.find(id); known != rows_.end() && row == known->second) return;
-    const Timestamp now = copy_->options.clock->now();
-    const Event* old = copy_->table.find(id);
+    const Timestamp now = memory_copy_->options.clock->now();
+    const Event* old = memory_copy_->table.find(id);
     const Timestamp created = old != nullptr ? old->create_time : now;
     forget(id);
     if (!row) return;
-    if (const Event* replaced = copy_->find(row->event_no)) forget(replaced->id);  // INSERT OR REPLACE tells nobody.
+    if (const Event* replaced = memory_copy_->find(row->event_no))
+      forget(replaced->id);  // INSERT OR REPLACE tells nobody.
     rows_[id] = *row;
-    if (!dated_.contains(id)) row->create_time = created;
+    if (!ids_with_create_time_.contains(id)) row->create_time = created;
     if (row->next_retry_time == row->update_time) row->next_retry_time = now;  // "At once", by the writer's clock.
     row->update_time = now;
     if (row->publish_status == Status::in_progress) row->lock_until = now;  // Its relay is gone.
-    copy_->table.insert(std::make_unique<MemoryTable::Row>(MemoryTable::Row{std::move(*row)}));
-    copy_->by_number.emplace(copy_->table.at(id).event_no, &copy_->table.at(id));
-    copy_->last_id = std::max(copy_->last_id, id);
-    copy_->table.changed->erase(id);
+    memory_copy_->table.insert(std::make_unique<MemoryTable::Row>(MemoryTable::Row{std::move(*row)}));
+    memory_copy_->by_number.emplace(memory_copy_->table.at(id).event_no, &memory_copy_->table.at(id));
+    memory_copy_->last_id = std::max(memory_copy_->last_id, id);
+    memory_copy_->table.changed->erase(id);
   }
 
   void forget(std::int64_t id) {
-    if (copy_->table.find(id) != nullptr) copy_->by_number.erase(copy_->table.take(id)->event.event_no);
-    if (copy_->archive.find(id) != nullptr) copy_->by_number.erase(copy_->archive.take(id)->event.event_no);
+    if (memory_copy_->table.find(id) != nullptr)
+      memory_copy_->by_number.erase(memory_copy_->table.take(id)->event.event_no);
+    if (memory_copy_->archive.find(id) != nullptr)
+      memory_copy_->by_number.erase(memory_copy_->archive.take(id)->event.event_no);
     rows_.erase(id);
   }
 
   // An archived event keeps its row until it is purged, so that its number stays taken.
   void write_rows(sqlite::Statements& statements) {
-    IdSet& ids = *copy_->table.changed;
-    if (std::exchange(purged_, copy_->purged) != copy_->purged)
+    IdSet& ids = *memory_copy_->table.changed;
+    if (std::exchange(purged_, memory_copy_->purged) != memory_copy_->purged)
       for (const auto& known : rows_)
-        if (copy_->find(known.second.event_no) == nullptr) ids.insert(known.first);
+        if (memory_copy_->find(known.second.event_no) == nullptr) ids.insert(known.first);
     for (const std::int64_t id : ids) {
       const auto row = rows_.find(id);
       if (row == rows_.end()) continue;
-      if (const Event* event = copy_->find(row->second.event_no)) {
+      if (const Event* event = memory_copy_->find(row->second.event_no)) {
         backends::Statement& update = statements.get(kWriteState);
         update.add(event->publish_status, event->retry_count, event->max_retry_count, event->version);
         update.add(event->next_retry_time, event->locked_by, event->lock_until, event->last_publish_time);
@@ -167,8 +171,9 @@ class OutboxMirror {
   }
 
   sqlite3* connection_;
-  std::shared_ptr<MemoryDatabase> copy_;
-  IdSet dated_;  ///< These events were appended with a create_time. All others get that of the relay's clock.
+  std::shared_ptr<MemoryDatabase> memory_copy_;
+  /// These events were appended with a create_time. All others get that of the relay's clock.
+  IdSet ids_with_create_time_;
   // The rest is as of the last sync().
   std::map<std::int64_t, Event> rows_;
   std::string rules_;

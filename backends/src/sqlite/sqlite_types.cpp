@@ -1,4 +1,5 @@
-// Detects and repairs values of the wrong type in the outbox. sqlite_types.hpp explains why they occur.
+// Detects and repairs values in the SQLite outbox whose type differs from their column's, such as a text in `version`.
+// SQLite stores whatever an application's INSERT gives it.
 
 #include "sqlite/sqlite_types.hpp"
 

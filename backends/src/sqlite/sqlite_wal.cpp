@@ -1,3 +1,6 @@
+// Reads facts about SQLite's write-ahead log (WAL) and its shared-memory index that SQLite's interface does not expose,
+// and runs the checkpoints of an application's connection. The formats are described at sqlite.org/walformat.html.
+
 #include "sqlite/sqlite_wal.hpp"
 
 #include <sqlite3.h>

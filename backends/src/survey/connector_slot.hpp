@@ -10,18 +10,18 @@ namespace waybill::survey {
 
 /// Returns the slot that `wanted` names, or else the connector's. Throws ConfigError if the user has to tell which that
 /// is: a wrong slot would be taken from its reader, and one that is passed over may hold events that no table has.
-[[nodiscard]] inline std::optional<OthersSlot> connector_slot(const OtherReaders& others, const std::string* wanted) {
-  const std::vector<OthersSlot>& slots = others.slots;
+[[nodiscard]] inline std::optional<ForeignSlot> connector_slot(const OtherReaders& others, const std::string* wanted) {
+  const std::vector<ForeignSlot>& slots = others.slots;
   if (wanted != nullptr) {
-    auto found = std::ranges::find(slots, *wanted, &OthersSlot::name);
-    if (found == slots.end()) found = std::ranges::find(slots, true, &OthersSlot::is_debeziums);
+    auto found = std::ranges::find(slots, *wanted, &ForeignSlot::name);
+    if (found == slots.end()) found = std::ranges::find(slots, true, &ForeignSlot::is_debeziums);
     return found == slots.end() ? std::nullopt : std::optional(*found);
   }
   if (slots.empty()) return std::nullopt;
   if (slots.size() == 1 && slots.front().is_debeziums) return slots.front();
   std::vector<std::string> choices;
   choices.reserve(slots.size());
-  for (const OthersSlot& slot : slots) choices.push_back("slot=" + slot.name);
+  for (const ForeignSlot& slot : slots) choices.push_back("slot=" + slot.name);
   throw ConfigError("a replication slot may hold unsent events of the outbox. To replace its connector, add " +
                     backends::list_of(choices, " or ") +
                     " to the store's URL, as the connector's slot.name says; to leave it alone, add a new name, such "

@@ -65,7 +65,7 @@ std::string zone_for_new_store(std::string_view driver_url, const Url& store, co
   std::string name = zone_option_of(driver_url);
   if (name.empty() || (store.scheme != "mysql" && store.scheme != "mariadb")) return {};
   if (store.option("time_zone") != nullptr || !is_for_own_tables(store, context)) return {};
-  const std::unique_ptr<ISurveyed> database = connect_for_survey(store, context);
+  const std::unique_ptr<ISurveyedDatabase> database = connect_for_survey(store, context);
   const std::optional<ServerZone> server = was_used(database->statements()) ? std::nullopt : database->zone();
   if (!server) return {};
   if (!detail::find_choice(name, "local|auto").empty()) name = zone_of_process();

@@ -1,4 +1,5 @@
-// Implements ISurveyed (surveyed.hpp) for MySQL and MariaDB.
+// Inspects a MySQL or MariaDB database without changing it, before Waybill is set up on it. survey.cpp uses the answers
+// to decide how to deliver from it.
 
 #include "common/times/column_times.hpp"
 #include "mysql/mysql_setup.hpp"
@@ -16,7 +17,7 @@ constexpr std::string_view kMysqlZone = R"(SELECT @@global.time_zone, COUNT(DIST
     FROM (SELECT UTC_TIMESTAMP() + INTERVAL months MONTH AS moment
           FROM (SELECT 0 AS months UNION SELECT 3 UNION SELECT 6 UNION SELECT 9) AS steps) AS seasons)";
 
-class SurveyedMysql final : public ISurveyed {
+class SurveyedMysql final : public ISurveyedDatabase {
  public:
   explicit SurveyedMysql(const MysqlOptions& options) : connection_(options) {}
 
@@ -52,7 +53,7 @@ class SurveyedMysql final : public ISurveyed {
 
 }  // namespace
 
-std::unique_ptr<ISurveyed> surveyed_mysql(const Url& url, const OpenContext& context) {
+std::unique_ptr<ISurveyedDatabase> surveyed_mysql(const Url& url, const OpenContext& context) {
   return std::make_unique<SurveyedMysql>(mysql_options(url, context));
 }
 

@@ -1,3 +1,6 @@
+// Finds the outbox table in an application's database, and its layout: the known design that its columns follow, such
+// as Debezium's.
+
 #include "survey/outbox_table.hpp"
 
 #include "common/adopted/adopted_columns.hpp"
@@ -18,7 +21,7 @@ std::vector<std::string> outbox_layouts() {
   return layouts;
 }
 
-TableModel under_name(const std::string& layout, const std::string& table) {
+TableModel layout_model_for_table(const std::string& layout, const std::string& table) {
   TableModel model = chosen_table(layout, std::nullopt).value_or(TableModel{});
   model.table = table;
   return model;
@@ -50,9 +53,10 @@ std::optional<TableModel> as_second_table(Statements& statements, const TableMod
 }
 
 /// Without a `table`, it tries the name that the layout's table usually has.
-std::optional<FoundOutbox> if_fitting(Statements& statements, const std::string& layout, const std::string& table) try {
+std::optional<FoundOutbox> outbox_if_layout_fits(Statements& statements, const std::string& layout,
+                                                 const std::string& table) try {
   FoundOutbox found = named_outbox(statements, table.empty() ? layout : "",
-                                   table.empty() ? std::nullopt : std::optional(under_name(layout, table)));
+                                   table.empty() ? std::nullopt : std::optional(layout_model_for_table(layout, table)));
   found.layout = layout;
   return found;
 } catch (const StorageError& error) {
@@ -102,17 +106,17 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
           .is_there = true,
           .layout = is_described || !layout.empty() ? chosen->layout : name,
           .described = is_described ? described : std::nullopt,
-          .is_users = true,
+          .is_existing_table = true,
           .is_served = sees_table(statements, second.value_or(model).delivery_table),
           .status = status == model.columns.end() ? "" : status->second,
           .has_topic =
               model.columns.contains("topic") || model.constants.contains("topic") || model.paths.contains("topic"),
           .filter = model.filter,
-          .as_second = second,
+          .model_with_own_delivery_table = second,
           .has_integer_key = key != nullptr && backends::holds_integers(*key)};
 }
 
-FoundOutbox search_outbox(ISurveyed& database) {
+FoundOutbox search_outbox(ISurveyedDatabase& database) {
   Statements& statements = database.statements();
   const std::vector<std::string> layouts = outbox_layouts();
   std::vector<FoundOutbox> tables;
@@ -120,12 +124,12 @@ FoundOutbox search_outbox(ISurveyed& database) {
     return std::any_of(tables.begin(), tables.end(), [&](const FoundOutbox& one) { return one.name == name; });
   };
   for (const std::string& layout : layouts)
-    if (auto found = if_fitting(statements, layout, {})) tables.push_back(*std::move(found));
+    if (auto found = outbox_if_layout_fits(statements, layout, {})) tables.push_back(*std::move(found));
   std::vector<std::string> unknown;
   for (const std::string& name : database.outbox_names()) {
     if (is_auxiliary_table(name)) continue;
     for (auto layout = layouts.begin(); layout != layouts.end() && !is_found(name); ++layout)
-      if (auto found = if_fitting(statements, *layout, name)) tables.push_back(*std::move(found));
+      if (auto found = outbox_if_layout_fits(statements, *layout, name)) tables.push_back(*std::move(found));
     if (!is_found(name)) unknown.push_back(name);
   }
   // `init` also creates Waybill's own table when it adopts another, so its existence then says nothing.

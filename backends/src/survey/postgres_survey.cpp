@@ -1,4 +1,5 @@
-// Implements ISurveyed (surveyed.hpp) for PostgreSQL, including the search for another program's replication slots.
+// Inspects a PostgreSQL database without changing it, before Waybill is set up on it. That includes the search for
+// another program's replication slots. survey.cpp uses the answers to decide how to deliver from it.
 
 #include "common/dialect.hpp"
 #include "postgres/postgres_connection.hpp"
@@ -53,7 +54,7 @@ constexpr std::string_view kOthersSlots = R"(/* report */
           obj_description(oid, 'pg_publication') = 'Waybill follows this publication with the slot ' || slot_name)
     ORDER BY 1)";
 
-class SurveyedPostgres final : public ISurveyed {
+class SurveyedPostgres final : public ISurveyedDatabase {
  public:
   explicit SurveyedPostgres(const PostgresOptions& options) : schema_(options.schema), connection_(options) {}
 
@@ -114,7 +115,7 @@ class SurveyedPostgres final : public ISurveyed {
 
 }  // namespace
 
-std::unique_ptr<ISurveyed> surveyed_postgres(const Url& url, const OpenContext& context) {
+std::unique_ptr<ISurveyedDatabase> surveyed_postgres(const Url& url, const OpenContext& context) {
   return std::make_unique<SurveyedPostgres>(postgres_options(url, context));
 }
 

@@ -1,4 +1,5 @@
-// Implements ISurveyed (surveyed.hpp) for a SQLite file, which need not exist yet.
+// Inspects a SQLite file, which need not exist yet, without changing it, before Waybill is set up on it. survey.cpp
+// uses the answers to decide how to deliver from it.
 
 #include "sqlite/sqlite_connection.hpp"
 #include "survey/surveyed.hpp"
@@ -7,7 +8,7 @@
 namespace waybill::survey {
 namespace {
 
-class SurveyedSqlite final : public ISurveyed {
+class SurveyedSqlite final : public ISurveyedDatabase {
  public:
   explicit SurveyedSqlite(const SqliteOptions& options)
       : is_there_(sqlite::is_on_disk(options.path)), connection_(is_there_ ? options : in_memory(options)) {}
@@ -45,7 +46,7 @@ class SurveyedSqlite final : public ISurveyed {
 
 }  // namespace
 
-std::unique_ptr<ISurveyed> surveyed_sqlite(const Url& url, const OpenContext& context) {
+std::unique_ptr<ISurveyedDatabase> surveyed_sqlite(const Url& url, const OpenContext& context) {
   return std::make_unique<SurveyedSqlite>(sqlite_options(url, context));
 }
 

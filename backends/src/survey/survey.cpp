@@ -16,7 +16,7 @@
 namespace waybill {
 namespace survey {
 
-std::unique_ptr<ISurveyed> connect_for_survey(const Url& url, [[maybe_unused]] const OpenContext& context) {
+std::unique_ptr<ISurveyedDatabase> connect_for_survey(const Url& url, [[maybe_unused]] const OpenContext& context) {
 #ifdef WAYBILL_WITH_SQLITE
   if (url.scheme == "sqlite" && url.path != ":memory:") return surveyed_sqlite(url, context);
 #endif
@@ -86,7 +86,7 @@ class Survey {
     for (Finding& finding : database_->server_findings()) add(std::move(finding));
     choose_table();
     find_connector();
-    add_sender();
+    add_other_sender_finding();
     // The log of a table that is yet to be created has nothing to show.
     Url of_source = url_;
     of_source.query.insert(of_source.query.end(), log_options_.query.begin(), log_options_.query.end());
@@ -102,7 +102,7 @@ class Survey {
       std::erase_if(result_.findings, [](const Finding& one) { return one.name == "writes"; });
       for (const Finding& finding : log.findings) add(finding);
     } else {
-      if (outbox_.as_second) result_.table = context_.table = outbox_.as_second;
+      if (outbox_.model_with_own_delivery_table) result_.table = context_.table = outbox_.model_with_own_delivery_table;
       add_rights();
     }
     choose_zone();
@@ -129,15 +129,15 @@ class Survey {
     outbox_ = is_given ? named_outbox(database_->statements(), named != nullptr ? *named : "", context_.table,
                                       layout != nullptr ? *layout : "")
                        : search_outbox(*database_);
-    if (!is_given && outbox_.is_users && !outbox_.described) url_.query.emplace_back("table", outbox_.layout);
+    if (!is_given && outbox_.is_existing_table && !outbox_.described) url_.query.emplace_back("table", outbox_.layout);
     result_.table = context_.table = outbox_.described;
     result_.table_name = outbox_.name;
     result_.has_topic = outbox_.has_topic;
     result_.has_integer_key = outbox_.has_integer_key;
     result_.is_applications_table = outbox_.is_applications;
-    const std::string seen = !outbox_.is_there        ? "there is no outbox yet; `init` creates " + outbox_.name
-                             : !outbox_.is_users      ? outbox_.name + " is there"
-                             : outbox_.layout.empty() ? outbox_.name + " is there, and fits its description"
+    const std::string seen = !outbox_.is_there            ? "there is no outbox yet; `init` creates " + outbox_.name
+                             : !outbox_.is_existing_table ? outbox_.name + " is there"
+                             : outbox_.layout.empty()     ? outbox_.name + " is there, and fits its description"
                                                       : outbox_.name + " is there, with the layout " + outbox_.layout;
     add({Level::ok,
          "table",
@@ -157,7 +157,7 @@ class Survey {
     const std::string* wanted = log_options_.option("slot");
     if (wanted == nullptr && (has_status() || outbox_.is_served)) return;
     if (const std::optional<OtherReaders> others = database_->other_readers(outbox_.name)) {
-      if (const std::optional<OthersSlot> slot = connector_slot(*others, wanted)) take_over(*slot, *others);
+      if (const std::optional<ForeignSlot> slot = connector_slot(*others, wanted)) plan_slot_takeover(*slot, *others);
     } else if (outbox_.layout == "debezium" && existing() != "deliver") {
       result_.takeover = existing().empty() ? Takeover::unknown : Takeover::overlap;
       if (result_.takeover == Takeover::overlap)
@@ -165,7 +165,7 @@ class Survey {
     }
   }
 
-  void take_over(const OthersSlot& slot, const OtherReaders& others) {
+  void plan_slot_takeover(const ForeignSlot& slot, const OtherReaders& others) {
     if (existing().empty()) url_.query.emplace_back("existing", "skip");
     std::erase(log_options_.query, std::pair<std::string, std::string>{"slot", slot.name});
     const std::string obstacle = log_options_.option("slot") != nullptr ? "the URL names another" : slot.obstacle;
@@ -183,7 +183,7 @@ class Survey {
          {}});
   }
 
-  void add_sender() {
+  void add_other_sender_finding() {
     if (result_.takeover == Takeover::unknown)
       add({Level::ok,
            "sender",
@@ -240,7 +240,7 @@ class Survey {
       zone = ServerZone{driver_zone_->name(), zone->offset};
     const std::string seen = "the server's is " + (zone->is_utc ? "UTC" : zone->name);
     const auto is_store = [&] { return backends::schema_version(database_->statements()) != 0; };
-    if (zone->is_utc || outbox_.is_users) return add({Level::ok, "time-zone", seen, {}});
+    if (zone->is_utc || outbox_.is_existing_table) return add({Level::ok, "time-zone", seen, {}});
     if (backends::tolerating({ErrorCode::denied}, is_store))
       return add({Level::ok, "time-zone", seen + "; the store keeps the zone that it has", {}});
     url_.query.emplace_back("time_zone", zone->name);
@@ -287,7 +287,7 @@ class Survey {
   std::shared_ptr<const backends::TimeZone> driver_zone_;
   OpenContext context_;
   BackendRegistry stores_{"store"};
-  std::unique_ptr<ISurveyed> database_;
+  std::unique_ptr<ISurveyedDatabase> database_;
   FoundOutbox outbox_;
   DatabaseSurvey result_;
 };

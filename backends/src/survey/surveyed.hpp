@@ -20,7 +20,7 @@ struct ServerZone {
 };
 
 /// A logical replication slot that Waybill has not made.
-struct OthersSlot {
+struct ForeignSlot {
   std::string name;
   bool is_debeziums{false};  ///< Its reader, its name, its plugin or the table's publication says so.
   std::string obstacle{};    ///< Says why Waybill can't read it, or is empty.
@@ -28,14 +28,14 @@ struct OthersSlot {
 
 /// What other programs have on the server to read a table's inserts.
 struct OtherReaders {
-  std::vector<OthersSlot> slots{};
+  std::vector<ForeignSlot> slots{};
   std::vector<std::string> publications{};
 };
 
 /// One connection that only reads, to a database that need not have Waybill's tables. Thread-confined.
-class ISurveyed {
+class ISurveyedDatabase {
  public:
-  virtual ~ISurveyed() = default;
+  virtual ~ISurveyedDatabase() = default;
   [[nodiscard]] virtual backends::Statements& statements() = 0;
   /// Returns the names of the tables that this account sees and that have "outbox" in their name.
   [[nodiscard]] virtual std::vector<std::string> outbox_names() = 0;
@@ -53,10 +53,10 @@ class ISurveyed {
 };
 
 /// Calls the one of the functions below that suits the URL. Throws ConfigError if none does.
-[[nodiscard]] std::unique_ptr<ISurveyed> connect_for_survey(const Url& url, const OpenContext& context);
+[[nodiscard]] std::unique_ptr<ISurveyedDatabase> connect_for_survey(const Url& url, const OpenContext& context);
 /// Each is defined if its store is built. They throw as opening that store does.
-[[nodiscard]] std::unique_ptr<ISurveyed> surveyed_sqlite(const Url& url, const OpenContext& context);
-[[nodiscard]] std::unique_ptr<ISurveyed> surveyed_mysql(const Url& url, const OpenContext& context);
-[[nodiscard]] std::unique_ptr<ISurveyed> surveyed_postgres(const Url& url, const OpenContext& context);
+[[nodiscard]] std::unique_ptr<ISurveyedDatabase> surveyed_sqlite(const Url& url, const OpenContext& context);
+[[nodiscard]] std::unique_ptr<ISurveyedDatabase> surveyed_mysql(const Url& url, const OpenContext& context);
+[[nodiscard]] std::unique_ptr<ISurveyedDatabase> surveyed_postgres(const Url& url, const OpenContext& context);
 
 }  // namespace waybill::survey

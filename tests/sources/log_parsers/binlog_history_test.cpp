@@ -7,11 +7,11 @@
 namespace waybill::test::formats {
 namespace {
 
-using mysql::FileFit;
+using mysql::FileMatch;
 
 /// At first the server is as the reader has left it.
 struct BinlogCase {
-  [[nodiscard]] FileFit verdict() const {
+  [[nodiscard]] FileMatch verdict() const {
     return mysql::fit_by_file(position, place,
                               {uuid, node, [&] { return files; }, [&](const std::string&) { return begun; },
                                [&](const mysql::GtidSet&) { return has_executed; }});
@@ -31,10 +31,10 @@ struct BinlogCase {
 TEST_CASE_METHOD(BinlogCase,
                  "binlog: a position is valid in the file that it was read from, even under another host name") {
   place.has_gtids = GENERATE(false, true);
-  CHECK(verdict() == FileFit::fits);
+  CHECK(verdict() == FileMatch::fits);
   node = "1 other:3306";
   place.file_begun = 0;  // It is not known.
-  CHECK(verdict() == FileFit::fits);
+  CHECK(verdict() == FileMatch::fits);
 }
 
 TEST_CASE_METHOD(BinlogCase,
@@ -44,30 +44,30 @@ TEST_CASE_METHOD(BinlogCase,
   SECTION("it was begun at another time") { begun = GENERATE(999U, 1001U); }
   SECTION("the log has not come so far") { files.pop_back(); }
   SECTION("transactions are missing") { place.has_gtids = true, has_executed = false; }
-  CHECK(verdict() == FileFit::diverged);
+  CHECK(verdict() == FileMatch::diverged);
 }
 
 TEST_CASE_METHOD(BinlogCase, "binlog: a position from another server's files has to be found by GTIDs") {
   SECTION("its UUID differs") { uuid = "other"; }
   SECTION("its id differs") { node = "2 db:3306"; }
   SECTION("the position was found by GTIDs") { place.offset = 0; }
-  CHECK(verdict() == FileFit::needs_gtids);
+  CHECK(verdict() == FileMatch::needs_gtids);
 }
 
 TEST_CASE_METHOD(BinlogCase, "binlog: a purged file is not taken for divergence, and GTIDs show what is missing") {
   files = {{GENERATE("log.1000000", "new.000001"), 900}};
-  CHECK(verdict() == FileFit::fits);
+  CHECK(verdict() == FileMatch::fits);
   place.has_gtids = true;
-  CHECK(verdict() == FileFit::needs_gtids);
+  CHECK(verdict() == FileMatch::needs_gtids);
 }
 
 TEST_CASE_METHOD(BinlogCase, "binlog: a position of version 0.2 may be of any MariaDB server") {
   position = {};
   uuid.clear();
   place.has_gtids = true;
-  CHECK(verdict() == FileFit::fits);
+  CHECK(verdict() == FileMatch::fits);
   begun = 1001;
-  CHECK(verdict() == FileFit::needs_gtids);
+  CHECK(verdict() == FileMatch::needs_gtids);
 }
 
 }  // namespace waybill::test::formats

@@ -90,7 +90,7 @@ TEST_CASE("log: a position survives serialisation, and tables with equal columns
 TEST_CASE("log: after a gap in the log, all missed rows are found in the table with few repeats") {
   const std::uint64_t first_cancelled = GENERATE(std::uint64_t{0}, UINT64_MAX);
   std::mt19937_64 chance(test_seed());
-  std::vector<logs::RowMark> rows;
+  std::vector<logs::RankedFingerprint> rows;
   for (std::uint64_t count = 0; count < 100'000; ++count) rows.push_back({1000 + count + chance() % 50, chance()});
   const std::size_t first_missed = rows.size() - 100;
   logs::SeenRows seen;
@@ -104,17 +104,18 @@ TEST_CASE("log: after a gap in the log, all missed rows are found in the table w
     rows[first_missed - 1] = rows.back() = {rows[first_missed - 1].rank, 1};
   }
   logs::SeenRows::Comparison comparison(logs::SeenRows::parse(seen.text()));
-  for (const logs::RowMark& row : rows) comparison.count(row, row.fingerprint < first_cancelled || row.rank % 9 != 0);
-  const auto is_read = [&](logs::RowMark row) { return comparison.may_be_missed(row); };
+  for (const logs::RankedFingerprint& row : rows)
+    comparison.count(row, row.fingerprint < first_cancelled || row.rank % 9 != 0);
+  const auto is_read = [&](logs::RankedFingerprint row) { return comparison.may_be_missed(row); };
   CHECK(std::all_of(rows.end() - 100, rows.end(), is_read));
   CHECK(static_cast<std::size_t>(std::count_if(rows.begin(), rows.end() - 100, is_read)) <= most_repeated);
 
   seen = comparison.confirmed();
-  for (const logs::RowMark& row : rows)
+  for (const logs::RankedFingerprint& row : rows)
     if (is_read(row)) seen.add(row);
   logs::SeenRows::Comparison next(seen);
-  for (const logs::RowMark& row : rows) next.count(row, true);
-  CHECK(std::none_of(rows.begin(), rows.end(), [&](logs::RowMark row) { return next.may_be_missed(row); }));
+  for (const logs::RankedFingerprint& row : rows) next.count(row, true);
+  CHECK(std::none_of(rows.begin(), rows.end(), [&](logs::RankedFingerprint row) { return next.may_be_missed(row); }));
 }
 
 TEST_CASE("log: times are parsed from Unix counts of any unit, dates, and times with or without a zone") {

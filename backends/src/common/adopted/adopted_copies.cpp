@@ -1,3 +1,7 @@
+// Implements RowCopies, which serves an application's existing table that has no status column. A trigger copies each
+// new row to a second table, the table of copies, and Waybill delivers from that one. This file describes the copies
+// and checks the trigger; adopted_copies_init.cpp creates both.
+
 #include "common/adopted/adopted_copies.hpp"
 
 #include "common/adopted/adopted_table.hpp"
@@ -18,13 +22,13 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
       dialect_(*statements.driver().dialect),
       model_(std::move(model)),
       original_(std::move(original)),
-      table_(name_beside(model_.delivery_table)),
+      table_(copies_table_name(model_.delivery_table)),
       key_(key_of(original_, model_)),
       copied_(key_) {
   for (const auto& [ours, theirs] : model_.columns)
     if (!is_among(copied_, theirs)) copied_.push_back(theirs);
   describe();
-  triggers_text_ = render("copy_triggers");
+  triggers_sql_ = render("copy_triggers");
 }
 
 void RowCopies::describe() {
@@ -42,10 +46,10 @@ void RowCopies::describe() {
     const Column& original = *original_.column(name);
     const Column copy = copy_named(name);
     definitions += dialect_.quoted(name) + " " + wanted_copy(original).definition + ",\n    ";
-    values.push_back(dialect_.as_copy(dialect_.in_row(original), copy));
+    values.push_back(dialect_.as_copy_column_value(dialect_.in_row(original), copy));
     if (values.size() > key_.size()) continue;
     links.push_back("c." + dialect_.quoted(name) + " = " + values.back());
-    back_links.push_back(dialect_.is_original(original, copy));
+    back_links.push_back(dialect_.matches_copy_condition(original, copy));
     indexed.push_back(dialect_.indexed(copy));
   }
   const auto number = model_.columns.find("event_no");
@@ -54,7 +58,7 @@ void RowCopies::describe() {
   if (finds_number) {
     const std::string theirs = dialect_.in_row(*original_.column(number->second));
     links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " +
-                    dialect_.as_copy(theirs, copy_named(number->second)) + ", 1 = 1)");
+                    dialect_.as_copy_column_value(theirs, copy_named(number->second)) + ", 1 = 1)");
     back_links.push_back(links.back());
   }
   parts_ = {
@@ -112,7 +116,7 @@ std::string RowCopies::each_of(const std::vector<std::string>& names, const char
   return list_of(parts, separator);
 }
 
-bool RowCopies::is_calculated_with(const Column& original) const {
+bool RowCopies::is_used_in_calculations(const Column& original) const {
   return std::any_of(model_.columns.begin(), model_.columns.end(), [&](const auto& one) {
     const auto& [field, name] = one;
     return name == original.name && (is_time(field) || (is_number(field) && field != "event_version"));
@@ -134,7 +138,7 @@ bool RowCopies::has_outgrown_copy(const Column& original) const {
   };
   if (has_type_of(wanted_copy(original))) return false;
   if (copy->definition == original.definition && copy->collation == original.collation) return false;
-  if (is_calculated_with(original)) return true;
+  if (is_used_in_calculations(original)) return true;
   if (has_type_of(dialect_.copy_of({}, false))) return dialect_.may_hold_bytes(original);  // The copy is a text.
   const bool takes_any_bytes = dialect_.may_hold_bytes(*copy) && has_type_of(dialect_.copy_of(*copy, false));
   return !takes_any_bytes && !has_type_of(dialect_.copy_of(original, true));
@@ -161,7 +165,7 @@ std::string RowCopies::copy_all(bool as_delivered) const {
 }
 
 std::vector<RowCopies::Trigger> RowCopies::triggers() {
-  std::vector<Trigger> found = rows_of(statements_.get(triggers_text_).add(original_.name), [](const Statement& row) {
+  std::vector<Trigger> found = rows_of(statements_.get(triggers_sql_).add(original_.name), [](const Statement& row) {
     return Trigger{std::string(row.text(0)), row.integer(1) != 0, row.integer(2) != 0};
   });
   const std::size_t size = parts_.at("trigger").size();
@@ -214,36 +218,36 @@ Finding RowCopies::finding(std::int64_t among) {
 }
 
 void RowCopies::catch_up() {
-  if (const auto now = std::chrono::steady_clock::now(); now >= ask_again_) {
-    was_triggered_ = is_copying(triggers());
-    ask_again_ = now + dialect_.traits().trigger_check_interval;
+  if (const auto now = std::chrono::steady_clock::now(); now >= next_trigger_check_) {
+    had_copy_trigger_ = is_copying(triggers());
+    next_trigger_check_ = now + dialect_.traits().trigger_check_interval;
   }
-  if (was_triggered_) return;
-  if (catch_up_text_.empty())
-    catch_up_text_ = render("copy_rows", {{"status", "0"}, {"limit", " LIMIT " + std::to_string(kMostCaughtUp)}});
-  statements_.get(catch_up_text_).run();
+  if (had_copy_trigger_) return;
+  if (catch_up_sql_.empty())
+    catch_up_sql_ = render("copy_rows", {{"status", "0"}, {"limit", " LIMIT " + std::to_string(kMostCaughtUp)}});
+  statements_.get(catch_up_sql_).run();
 }
 
 std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_t> ids) {
   std::set<std::int64_t> locked;
   if (statements_.driver().text("copy_with_original").empty()) return locked;  // The database has no row locks.
-  if (present_text_.empty()) {
-    present_text_ = render("copy_with_original", {{"locking", ""}});
-    lockable_text_ = render("copy_with_original", {{"locking", " FOR UPDATE SKIP LOCKED"}});
+  if (with_original_sql_.empty()) {
+    with_original_sql_ = render("copy_with_original", {{"locking", ""}});
+    lockable_sql_ = render("copy_with_original", {{"locking", " FOR UPDATE SKIP LOCKED"}});
   }
   in_parts(ids, [&](std::span<const std::int64_t> part) {
     const auto among = [&](const std::string& text) {
       return integers(statements_.get_list(text, part.size()).add_list(part));
     };
-    for (const std::int64_t id : among(present_text_)) locked.insert(id);
-    for (const std::int64_t id : among(lockable_text_)) locked.erase(id);
+    for (const std::int64_t id : among(with_original_sql_)) locked.insert(id);
+    for (const std::int64_t id : among(lockable_sql_)) locked.erase(id);
   });
   return locked;
 }
 
 void RowCopies::remove_originals(std::span<const std::int64_t> ids) {
-  if (remove_text_.empty()) remove_text_ = render("copy_remove_originals");
-  statements_.run_for(remove_text_, ids);
+  if (remove_sql_.empty()) remove_sql_ = render("copy_remove_originals");
+  statements_.run_for(remove_sql_, ids);
 }
 
 }  // namespace waybill::backends

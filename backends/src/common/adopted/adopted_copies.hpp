@@ -18,10 +18,12 @@ namespace waybill::backends {
 /// comparing the two tables.
 class RowCopies {
  public:
-  [[nodiscard]] static bool are_needed(const TableModel& model) {
+  [[nodiscard]] static bool are_needed_for(const TableModel& model) {
     return !model.columns.contains("publish_status") && !model.columns.contains("published_time");
   }
-  [[nodiscard]] static std::string name_beside(const std::string& delivery_table) { return delivery_table + "_copy"; }
+  [[nodiscard]] static std::string copies_table_name(const std::string& delivery_table) {
+    return delivery_table + "_copy";
+  }
   /// `model` must spell the columns as the table does. Throws StorageError `schema` if the table has no key.
   RowCopies(Statements& statements, TableModel model, TableFacts original);
 
@@ -71,10 +73,10 @@ class RowCopies {
   [[nodiscard]] std::string each_of(const std::vector<std::string>& names, const char* form,
                                     const char* separator = ", ") const;
   [[nodiscard]] std::string copy_all(bool as_delivered) const;
-  [[nodiscard]] bool is_calculated_with(const Column& original) const;
+  [[nodiscard]] bool is_used_in_calculations(const Column& original) const;
   /// Returns the column's copy as a new table gets it.
   [[nodiscard]] Column wanted_copy(const Column& original) const {
-    return dialect_.copy_of(original, is_calculated_with(original));
+    return dialect_.copy_of(original, is_used_in_calculations(original));
   }
   /// Returns the column's copy as it is, or as it will be created.
   [[nodiscard]] Column copy_named(const std::string& name) const;
@@ -89,7 +91,7 @@ class RowCopies {
   // The steps of create(): adopted_copies_init.cpp.
   void execute(const std::string& sql, const std::string& doing);
   /// A field had the column `from` of the copies at the last `init`, and now has `to`.
-  struct Move {
+  struct MovedField {
     std::string from;
     std::string to;
   };
@@ -97,11 +99,12 @@ class RowCopies {
   [[nodiscard]] std::vector<std::string> lacking_columns() const;
   [[nodiscard]] bool has_unfinished_values(const std::string& column);
   /// Both throw StorageError `schema` if unfinished events could lose their values.
-  [[nodiscard]] std::vector<Move> moved_fields();
-  [[nodiscard]] std::vector<Move> unrecorded_moves();
+  [[nodiscard]] std::vector<MovedField> moved_fields();
+  [[nodiscard]] std::vector<MovedField> unrecorded_moves();
   /// Returns the columns that it has added or renamed.
-  [[nodiscard]] std::vector<std::string> add_or_rename_columns(const std::vector<Move>& moves, const LogSink& log);
-  void carry_over(const Move& move);
+  [[nodiscard]] std::vector<std::string> add_or_rename_columns(const std::vector<MovedField>& moves,
+                                                               const LogSink& log);
+  void carry_over(const MovedField& move);
   /// Returns the columns that it has changed.
   [[nodiscard]] std::vector<std::string> widen_columns(const LogSink& log);
   /// Returns whether it has created the trigger.
@@ -116,13 +119,13 @@ class RowCopies {
   std::vector<std::string> key_;
   std::vector<std::string> copied_;  ///< The key's columns, followed by the other mapped ones.
   Names parts_;
-  std::string triggers_text_;
-  std::string catch_up_text_;
-  std::string remove_text_;
-  std::string present_text_;
-  std::string lockable_text_;
-  bool was_triggered_{false};
-  std::chrono::steady_clock::time_point ask_again_{};
+  std::string triggers_sql_;
+  std::string catch_up_sql_;
+  std::string remove_sql_;
+  std::string with_original_sql_;
+  std::string lockable_sql_;
+  bool had_copy_trigger_{false};
+  std::chrono::steady_clock::time_point next_trigger_check_{};
 };
 
 }  // namespace waybill::backends

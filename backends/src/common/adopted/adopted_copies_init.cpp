@@ -1,5 +1,5 @@
-// What `init` does for a table without a status: it creates the table of copies and the trigger, and fits both to the
-// user's table after a migration.
+// What `waybill init` does for an existing table without a status column. It creates a second table (the table of
+// copies) and a trigger that copies each new row there, and fits both to the application's table after a migration.
 
 #include "common/adopted/adopted_copies.hpp"
 #include "waybill/detail/notes.hpp"
@@ -29,7 +29,7 @@ void RowCopies::execute(const std::string& sql, const std::string& doing) {
 
 void RowCopies::create(bool is_first, const LogSink& log) {
   std::vector<std::string> changed;
-  std::vector<Move> moves;
+  std::vector<MovedField> moves;
   if (facts_.columns.empty()) {
     execute(render("create_copy_table"), "create table " + table_);
   } else {
@@ -44,13 +44,13 @@ void RowCopies::create(bool is_first, const LogSink& log) {
   const std::string doing = "copy the rows of '" + original_.name + "'";
   execute(copy_all(is_first && model_.skip_existing), doing);
   if (renew_trigger(!changed.empty(), log)) execute(copy_all(false), doing);
-  for (const Move& move : moves)
+  for (const MovedField& move : moves)
     if (!is_among(changed, move.to)) changed.push_back(move.to);
   for (const std::string& name : changed) {
-    const std::string value = dialect_.as_copy(dialect_.in_row(*original_.column(name)), copy_named(name));
+    const std::string value = dialect_.as_copy_column_value(dialect_.in_row(*original_.column(name)), copy_named(name));
     execute(render("copy_fill_column", {{"column", dialect_.quoted(name)}, {"value", value}}), doing);
   }
-  for (const Move& move : moves) carry_over(move);
+  for (const MovedField& move : moves) carry_over(move);
   statements_.set_note(fields_note(), fields_text());
 }
 
@@ -86,11 +86,11 @@ bool RowCopies::has_unfinished_values(const std::string& column) {
 }
 
 // The originals of unfinished copies may be gone, so a field must keep its values when its column changes.
-std::vector<RowCopies::Move> RowCopies::moved_fields() {
+std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
   const std::optional<std::string> note = statements_.note(fields_note());
   if (!note) return unrecorded_moves();
   const std::map<std::string, std::string> now = columns_by_field();
-  std::vector<Move> moves;
+  std::vector<MovedField> moves;
   for (const std::string& line : split_at(*note, "\n")) {
     const std::size_t tab = line.find('\t');
     const auto field = now.find(line.substr(0, tab));
@@ -99,9 +99,9 @@ std::vector<RowCopies::Move> RowCopies::moved_fields() {
       moves.push_back({from->name, field->second});
   }
   // The copy of a name that has passed to another column holds the values of the former one.
-  for (const Move& move : moves) {
+  for (const MovedField& move : moves) {
     const Column* taken = facts_.column(move.to);
-    const auto leaves_it = [&](const Move& other) { return facts_.column(other.from) == taken; };
+    const auto leaves_it = [&](const MovedField& other) { return facts_.column(other.from) == taken; };
     if (original_.column(move.from) == nullptr && std::any_of(moves.begin(), moves.end(), leaves_it) &&
         has_unfinished_values(move.to))
       refuse_table(model_, "its column " + move.from + " now has the name " + move.to +
@@ -114,12 +114,12 @@ std::vector<RowCopies::Move> RowCopies::moved_fields() {
 
 // Earlier releases kept no record. There a rename shows as a column that the user's table has lost, beside one that
 // the copies lack. Both lists are in the order of the mapping's fields.
-std::vector<RowCopies::Move> RowCopies::unrecorded_moves() {
+std::vector<RowCopies::MovedField> RowCopies::unrecorded_moves() {
   const std::vector<std::string> lacking = lacking_columns();
   std::vector<std::string> lost;
   for (const Column& copy : facts_.columns)
     if (!copy.name.starts_with("waybill_") && original_.column(copy.name) == nullptr) lost.push_back(copy.name);
-  std::vector<Move> moves;
+  std::vector<MovedField> moves;
   for (std::size_t at = 0; at < lost.size() && !lacking.empty(); ++at) {
     if (lost.size() == lacking.size())
       moves.push_back({lost[at], lacking[at]});
@@ -132,12 +132,12 @@ std::vector<RowCopies::Move> RowCopies::unrecorded_moves() {
   return moves;
 }
 
-std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move>& moves, const LogSink& log) {
+std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<MovedField>& moves, const LogSink& log) {
   const std::vector<std::string> lacking = lacking_columns();
   for (const std::string& name : lacking) {
     // A column that is shared with other fields is renamed only if they all follow it.
-    const auto renamed = std::find_if(moves.begin(), moves.end(), [&](const Move& move) {
-      const auto parts = [&](const Move& other) { return other.from == move.from && other.to != name; };
+    const auto renamed = std::find_if(moves.begin(), moves.end(), [&](const MovedField& move) {
+      const auto parts = [&](const MovedField& other) { return other.from == move.from && other.to != name; };
       return move.to == name && original_.column(move.from) == nullptr &&
              std::none_of(moves.begin(), moves.end(), parts);
     });
@@ -156,7 +156,7 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
 }
 
 // A field that has moved to another column keeps its old value in the unfinished copies that have got no new one.
-void RowCopies::carry_over(const Move& move) {
+void RowCopies::carry_over(const MovedField& move) {
   const Column* from = facts_.column(move.from);
   const Column to = copy_named(move.to);
   if (from == nullptr || holds_times(*from) != holds_times(to)) return;
@@ -164,7 +164,7 @@ void RowCopies::carry_over(const Move& move) {
   const std::string column = dialect_.quoted(to.name);
   const bool fits = from->type == to.type || !dialect_.traits().enforces_types;
   execute("UPDATE " + table_ + " SET " + column + " = " +
-              (fits ? old_value : dialect_.as_copy(dialect_.text_of(old_value), to)) +
+              (fits ? old_value : dialect_.as_copy_column_value(dialect_.text_of(old_value), to)) +
               " WHERE waybill_status IN (0, 3) AND " + column + " IS NULL",
           "keep the values of a column of " + table_);
 }
@@ -190,7 +190,7 @@ std::vector<std::string> RowCopies::widen_columns(const LogSink& log) {
     execute(render("copy_change_column",
                    {{"column", column},
                     {"type", wanted.definition},
-                    {"converted", dialect_.as_copy(dialect_.text_of(column), wanted)},
+                    {"converted", dialect_.as_copy_column_value(dialect_.text_of(column), wanted)},
                     {"indexed_key", list_of(key)},
                     {"changed_number_index",
                      is_indexed_number ? render("copy_number_index_changed", {{"number", indexed(name)}}) : ""}}),

@@ -1,3 +1,6 @@
+// Detects and repairs a mismatch between the key of an application's existing table and the columns in which Waybill's
+// delivery table stores that key. They differ after the application has changed the key's type.
+
 #include "common/adopted/adopted_delivery_key.hpp"
 
 #include "common/adopted/adopted_columns.hpp"

@@ -1,4 +1,5 @@
-// SQL for the fields of an event that are not simply a column: parts of JSON, the payload and the headers.
+// Builds the SQL for those fields of an event that are not simply a column of the application's existing (adopted)
+// table: parts of JSON, the payload and the headers.
 
 #include "common/adopted/adopted_fields.hpp"
 
@@ -72,7 +73,7 @@ std::string AdoptedTable::header_items() const {
   if (setting(detail::kKeyTypeField) == "column" && has("aggregate_id")) {
     const Column& key = mapped("aggregate_id");
     const std::string is_integer =
-        key.copies_integers ? in_row(key) + " IS NOT NULL" : dialect_->is_stored_integer(key);
+        key.copies_integers ? in_row(key) + " IS NOT NULL" : dialect_->stored_integer_condition(key);
     if (!is_integer.empty()) add(detail::kKeyTypeHeader, "CASE WHEN " + is_integer + " THEN 'number' END");
   }
   return items;
@@ -88,11 +89,11 @@ std::string AdoptedTable::raw(std::string_view name) const {
   const std::string headers = is_payload ? "" : header_items();
   for (const std::string& items : {type, headers})
     if (!items.empty()) front = dialect_->joined(front, items);
-  if (has(name)) return dialect_->as_raw(front, mapped(name));
+  if (has(name)) return dialect_->as_tagged_raw_value(front, mapped(name));
   // A constant may have braces, which an SQL text can't hold.
   if (const std::string constant = setting(name); !constant.empty())
     return dialect_->joined(dialect_->joined(front, letter_sql(RawKind::text)),
-                            dialect_->unicode(dialect_->text_from_hex(hex_digits_of(constant))));
+                            dialect_->as_comparable_text(dialect_->text_from_hex(hex_digits_of(constant))));
   return type.empty() && headers.empty() ? "" : dialect_->joined(front, letter_sql(RawKind::null));
 }
 
@@ -105,7 +106,7 @@ bool AdoptedTable::passes_delayed() const {
 std::string AdoptedTable::ordering_type() const {
   const std::string is_delayed = status_list({&model_.status.pending}) + " AND " + content("retry_count") +
                                  " = 0 AND " + content("next_retry_time") + " IS NOT NULL";
-  return dialect_->unicode(dialect_->joined(
+  return dialect_->as_comparable_text(dialect_->joined(
       content("aggregate_type"),
       "CASE WHEN " + is_delayed + " THEN " + dialect_->joined("'@'", content("event_no")) + " ELSE '' END"));
 }

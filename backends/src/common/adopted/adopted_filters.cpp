@@ -1,3 +1,6 @@
+// Decides which delivery table keeps the state of an existing table's rows when relays select those rows with different
+// SQL filters. The known filters of a table are kept in a metadata entry (a "note").
+
 #include "common/adopted/adopted_filters.hpp"
 
 #include "common/adopted/adopted_columns.hpp"
@@ -20,7 +23,7 @@ struct KnownFilter {
 };
 using KnownFilters = std::vector<KnownFilter>;
 
-std::string filters_note(const Driver& driver, const TableModel& model) {
+std::string filters_note_name(const Driver& driver, const TableModel& model) {
   return driver.kept_name(notes::named(notes::kFilters, model.table));
 }
 
@@ -34,7 +37,7 @@ KnownFilters filters_in(std::string_view note) {
 }
 
 KnownFilters known_filters(Statements& statements, const TableModel& model) {
-  return filters_in(statements.note(filters_note(statements.driver(), model)).value_or(""));
+  return filters_in(statements.note(filters_note_name(statements.driver(), model)).value_or(""));
 }
 
 template <class Fits>
@@ -91,10 +94,10 @@ std::vector<std::string> delivery_tables_of_filters(Statements& statements, cons
   return tables;
 }
 
-FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
+FilterState assign_state_to_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
   const bool has_notes = has_table(statements, "waybill_note");
   FilterState state = has_notes ? state_of_filter(statements, model) : FilterState{model.delivery_table, model.table};
-  state.note_name = filters_note(statements.driver(), model);
+  state.note_name = filters_note_name(statements.driver(), model);
   const std::string note = has_notes ? statements.note(state.note_name).value_or("") : "";
   const KnownFilters filters = filters_in(note);
   if (model.filter.empty() ||
@@ -103,7 +106,9 @@ FilterState decide_filter(Statements& statements, const TableModel& model, const
   const auto is_edited = [&](const KnownFilter& one) {
     return have_a_row_in_common(statements, facts, model.filter, one.filter);
   };
-  const auto is_served = [&] { return statements.note(served_note(statements.driver(), model.delivery_table)); };
+  const auto is_served = [&] {
+    return statements.note(served_table_note_name(statements.driver(), model.delivery_table));
+  };
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
     state.scope = edited->scope;

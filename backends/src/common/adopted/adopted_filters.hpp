@@ -28,10 +28,11 @@ struct FilterState {
 [[nodiscard]] std::vector<std::string> delivery_tables_of_filters(Statements& statements, const TableModel& model);
 /// Assigns a state to the filter; the caller writes the note. A new filter that shares a row with a known one counts as
 /// an edit of it and continues with its state. Any other filter gets a state of its own.
-[[nodiscard]] FilterState decide_filter(Statements& statements, const TableModel& model, const TableFacts& facts);
+[[nodiscard]] FilterState assign_state_to_filter(Statements& statements, const TableModel& model,
+                                                 const TableFacts& facts);
 
 /// Returns the name of the note that records which table a delivery table serves.
-[[nodiscard]] inline std::string served_note(const Driver& driver, const std::string& delivery_table) {
+[[nodiscard]] inline std::string served_table_note_name(const Driver& driver, const std::string& delivery_table) {
   return driver.kept_name(notes::named(notes::kServedTable, delivery_table));
 }
 

@@ -1,3 +1,6 @@
+// Implements KeyReuse, which keeps event numbers unique where they are made of an existing table's keys and the
+// database gives a deleted row's key to a new row. It records the ranges of reused keys in a metadata entry (a "note").
+
 #include "common/adopted/adopted_key_reuse.hpp"
 
 #include <cstdlib>
@@ -13,7 +16,7 @@ constexpr std::int64_t kHighestKey = std::numeric_limits<std::int64_t>::max();
 
 std::string keys_note(const TableModel& model) { return notes::named(notes::kKeys, tag_of(model.delivery_table)); }
 
-std::int64_t number_in(const std::string& text) { return std::strtoll(text.c_str(), nullptr, 10); }
+std::int64_t parse_key_number(const std::string& text) { return std::strtoll(text.c_str(), nullptr, 10); }
 
 std::string field_of(std::int64_t number) {
   std::string text = std::to_string(number);
@@ -27,26 +30,28 @@ std::string KeyReuse::ranges_note(const TableModel& model) {
   return notes::named(notes::kGenerations, tag_of(model.delivery_table));
 }
 
-KeyReuse::Note KeyReuse::Note::of(const AdoptedTable& table) {
+KeyReuse::SavedKeyState KeyReuse::SavedKeyState::of(const AdoptedTable& table) {
   return {.ranges_note = KeyReuse::ranges_note(table.model()), .table = table.facts().name, .key = table.key().front()};
 }
 
-std::optional<KeyReuse::Note> KeyReuse::Note::parse(std::string_view text) {
+std::optional<KeyReuse::SavedKeyState> KeyReuse::SavedKeyState::parse(std::string_view text) {
   const std::vector<std::string> lines = split_at(text, "\n");
   if (lines.size() != 6) return std::nullopt;
-  return Note{number_in(lines[0]), number_in(lines[1]), lines[2], lines[3], lines[4], lines[5]};
+  return SavedKeyState{parse_key_number(lines[0]), parse_key_number(lines[1]), lines[2], lines[3], lines[4], lines[5]};
 }
 
-std::string KeyReuse::Note::text() const {
+std::string KeyReuse::SavedKeyState::text() const {
   return list_of({std::to_string(used), std::to_string(newest), fingerprint, ranges_note, table, key}, "\n");
 }
 
 void KeyReuse::start(Statements& statements, const AdoptedTable& table) {
-  if (table.is_numbered_by_key()) statements.add_note(keys_note(table.model()), Note::of(table).text());
+  if (table.is_numbered_by_key()) statements.add_note(keys_note(table.model()), SavedKeyState::of(table).text());
 }
 
 void KeyReuse::after_restore(Statements& statements, Timestamp now) {
-  const auto read = [](const Statement& row) { return std::pair(std::string(row.text(0)), Note::parse(row.text(1))); };
+  const auto read = [](const Statement& row) {
+    return std::pair(std::string(row.text(0)), SavedKeyState::parse(row.text(1)));
+  };
   for (auto& [name, note] : rows_of(statements.named("adopted_key_notes"), read)) {
     if (!note || read_facts(statements, note->table).column(note->key) == nullptr) continue;
     const Dialect& dialect = *statements.driver().dialect;
@@ -59,15 +64,15 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
   }
 }
 
-void KeyReuse::add_range(Statements& statements, const Note& note, std::int64_t first, Timestamp now) {
+void KeyReuse::add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now) {
   constexpr std::size_t kWidth = 3 * kFieldWidth;
   const std::string before = statements.note(note.ranges_note).value_or("");
   std::int64_t generation = std::chrono::floor<std::chrono::milliseconds>(now.time_since_epoch()).count();
   std::string kept;
   for (std::size_t at = 0; at + kWidth <= before.size(); at += kWidth) {
-    generation = std::max(generation, number_in(before.substr(at + 2 * kFieldWidth, kFieldWidth)) + 1);
-    const bool is_covered = number_in(before.substr(at, kFieldWidth)) >= first;
-    if (!is_covered && kept.size() < (kMostRanges - 1) * kWidth) kept += before.substr(at, kWidth);
+    generation = std::max(generation, parse_key_number(before.substr(at + 2 * kFieldWidth, kFieldWidth)) + 1);
+    const bool is_covered = parse_key_number(before.substr(at, kFieldWidth)) >= first;
+    if (!is_covered && kept.size() < (kMaxKeyRanges - 1) * kWidth) kept += before.substr(at, kWidth);
   }
   const std::string ranges = field_of(first) + field_of(note.used) + field_of(generation) + kept;
   statements.set_note(note.ranges_note, ranges);
@@ -75,19 +80,21 @@ void KeyReuse::add_range(Statements& statements, const Note& note, std::int64_t 
 
 KeyReuse::KeyReuse(Statements& statements, const AdoptedTable& table, Named named)
     : statements_(statements),
-      named_(std::move(named)),
+      statement_by_name_(std::move(named)),
       name_(keys_note(table.model())),
-      note_(Note::parse(statements.note(name_).value_or("")).value_or(Note::of(table))) {}
+      saved_state_(SavedKeyState::parse(statements.note(name_).value_or("")).value_or(SavedKeyState::of(table))) {}
 
 bool KeyReuse::notice(Timestamp now) {
-  if (note_.newest == kLowest) return false;
-  const bool was_gone = note_.fingerprint.empty();
-  if (!was_gone && first_text(named_("adopted_fingerprint").add(note_.newest)) == note_.fingerprint) return false;
-  note_.fingerprint.clear();
+  if (saved_state_.newest == kLowest) return false;
+  const bool was_gone = saved_state_.fingerprint.empty();
+  if (!was_gone &&
+      first_text(statement_by_name_("adopted_fingerprint").add(saved_state_.newest)) == saved_state_.fingerprint)
+    return false;
+  saved_state_.fingerprint.clear();
   const std::optional<std::int64_t> first = first_reused();
   if (first) {
-    add_range(statements_, note_, *first, now);
-    note_.newest = kLowest + 1;  // Any row will do for remember().
+    add_range(statements_, saved_state_, *first, now);
+    saved_state_.newest = kLowest + 1;  // Any row will do for remember().
   }
   if (first || !was_gone) save();
   return first.has_value();
@@ -96,28 +103,29 @@ bool KeyReuse::notice(Timestamp now) {
 // An unknown row below a known one was committed late, or was set to pending again.
 std::optional<std::int64_t> KeyReuse::first_reused() {
   const auto unknown_behind = [&](std::int64_t key) {
-    return first_integer(named_("adopted_unknown_key").add(key, note_.used));
+    return first_integer(statement_by_name_("adopted_unknown_key").add(key, saved_state_.used));
   };
   const std::optional<std::int64_t> first = unknown_behind(kLowest);
   if (!first) return std::nullopt;
-  const std::optional<std::int64_t> known = first_integer(named_("adopted_known_key").add(note_.used));
+  const std::optional<std::int64_t> known =
+      first_integer(statement_by_name_("adopted_known_key").add(saved_state_.used));
   return known > first ? unknown_behind(*known) : first;
 }
 
 void KeyReuse::remember() {
   {
-    const Query row(named_("adopted_newest_registered").add(kHighestKey));
-    if (!row->next() || row->integer(0) < note_.newest) return;
-    note_.newest = row->integer(0);
-    note_.fingerprint = row->text(1);
+    const Query row(statement_by_name_("adopted_newest_registered").add(kHighestKey));
+    if (!row->next() || row->integer(0) < saved_state_.newest) return;
+    saved_state_.newest = row->integer(0);
+    saved_state_.fingerprint = row->text(1);
   }
-  note_.used = std::max(note_.used, note_.newest);
+  saved_state_.used = std::max(saved_state_.used, saved_state_.newest);
   save();
 }
 
 void KeyReuse::save() {
   // A database user who may not write notes can still deliver. No row is remembered then, so no reuse is noticed.
-  tolerating({ErrorCode::denied}, [&] { statements_.set_note(name_, note_.text()); });
+  tolerating({ErrorCode::denied}, [&] { statements_.set_note(name_, saved_state_.text()); });
 }
 
 void renumber_lost_keys(Statements& statements, Timestamp now) { KeyReuse::after_restore(statements, now); }

@@ -24,7 +24,7 @@ class KeyReuse {
   using Named = std::function<Statement&(std::string_view name)>;
   static constexpr std::size_t kFieldWidth = 20;
   /// Finished rows of older ranges are shown with their plain numbers.
-  static constexpr std::size_t kMostRanges = 8;
+  static constexpr std::size_t kMaxKeyRanges = 8;
 
   [[nodiscard]] static std::string ranges_note(const TableModel& model);
   /// Writes the first note during `init`, so that a restore finds the table even if no relay ran before the backup.
@@ -41,7 +41,7 @@ class KeyReuse {
 
  private:
   static constexpr std::int64_t kLowest = std::numeric_limits<std::int64_t>::min();
-  struct Note {
+  struct SavedKeyState {
     std::int64_t used{kLowest};    ///< The highest key that may have had a number.
     std::int64_t newest{kLowest};  ///< The key of the remembered row, or kLowest if there is none.
     std::string fingerprint{};     ///< That row's fingerprint, or empty once the row is known to be gone.
@@ -49,19 +49,19 @@ class KeyReuse {
     std::string table{};  ///< Table and key are kept for a restore, which knows no mapping.
     std::string key{};
 
-    [[nodiscard]] static Note of(const AdoptedTable& table);
-    [[nodiscard]] static std::optional<Note> parse(std::string_view text);
+    [[nodiscard]] static SavedKeyState of(const AdoptedTable& table);
+    [[nodiscard]] static std::optional<SavedKeyState> parse(std::string_view text);
     [[nodiscard]] std::string text() const;
   };
 
-  static void add_range(Statements& statements, const Note& note, std::int64_t first, Timestamp now);
+  static void add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now);
   [[nodiscard]] std::optional<std::int64_t> first_reused();
   void save();
 
   Statements& statements_;
-  Named named_;
+  Named statement_by_name_;
   std::string name_;
-  Note note_;
+  SavedKeyState saved_state_;
 };
 
 }  // namespace waybill::backends

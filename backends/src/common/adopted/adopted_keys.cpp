@@ -103,11 +103,11 @@ std::string AdoptedTable::generation() const {
   };
   const std::string as_number = " AS " + std::string(dialect_->traits().integer_type) + ")";
   std::string text = "CASE";
-  for (std::size_t range = 0; range < KeyReuse::kMostRanges; ++range)
+  for (std::size_t range = 0; range < KeyReuse::kMaxKeyRanges; ++range)
     text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + in_row(first_key()) + " BETWEEN CAST(" +
             field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
             dialect_->joined("'@'", "TRIM(" + field(range, 2) + ")");
-  return dialect_->unicode(text + " ELSE '' END");
+  return dialect_->as_comparable_text(text + " ELSE '' END");
 }
 
 bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key_ != Columns{mapped("event_no").name}; }
@@ -115,7 +115,7 @@ bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key
 /// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where an UPDATE
 /// can't read the number as text.
 bool AdoptedTable::keeps_fingerprint() const {
-  return !has_number_beside_key() || !dialect_->is_text_in_updates(mapped("event_no"));
+  return !has_number_beside_key() || !dialect_->can_read_text_in_update(mapped("event_no"));
 }
 
 /// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which

@@ -15,18 +15,19 @@ namespace {
 constexpr std::string_view kFunctions = "adopted_functions";
 
 /// A model with its layout resolved and its names spelt as in the table.
-struct Described {
+struct ResolvedTableModel {
   TableModel model;
   TableFacts facts;
   std::string new_name{};  ///< The table's name, if `init` is to record that it was renamed.
 };
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
-  return statements.note(served_note(statements.driver(), model.delivery_table));
+  return statements.note(served_table_note_name(statements.driver(), model.delivery_table));
 }
 
 /// Throws because the delivery table belongs to another table.
-[[noreturn]] void refuse_taken(const TableModel& model, const std::string& owner, bool may_be_renamed = false) {
+[[noreturn]] void throw_delivery_table_taken(const TableModel& model, const std::string& owner,
+                                             bool may_be_renamed = false) {
   refuse_table(model,
                model.delivery_table + " belongs to table '" + owner +
                    "'; give this one a delivery_table of another name in the [table] section of a file" +
@@ -36,19 +37,19 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
 
 /// Returns the note with the present name of a table that was renamed.
 std::string renamed_note(const Driver& driver, const TableModel& model) {
-  return served_note(driver, model.delivery_table + " now");
+  return served_table_note_name(driver, model.delivery_table + " now");
 }
 
 /// No catalogue records a rename, so a table is taken for renamed if the one that the delivery table serves is gone.
 /// Copies would hide the rows of an unrelated table that have the same keys, so there the trigger must have moved
 /// along.
-bool seems_renamed(Statements& statements, const Described& found, const std::string& owner) {
+bool seems_renamed(Statements& statements, const ResolvedTableModel& found, const std::string& owner) {
   return tolerating({ErrorCode::denied}, [&] { return read_facts(statements, owner).columns.empty(); }) &&
-         (!RowCopies::are_needed(found.model) || RowCopies(statements, found.model, found.facts).has_any_trigger());
+         (!RowCopies::are_needed_for(found.model) || RowCopies(statements, found.model, found.facts).has_any_trigger());
 }
 
 /// A table's state stays under the name that it had at the first `init`.
-void follow_rename(Statements& statements, Described& found, bool is_init) {
+void follow_rename(Statements& statements, ResolvedTableModel& found, bool is_init) {
   TableModel& model = found.model;
   if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
   const std::optional<std::string> first = served_table(statements, model);
@@ -56,7 +57,7 @@ void follow_rename(Statements& statements, Described& found, bool is_init) {
   const std::string owner = statements.note(renamed_note(statements.driver(), model)).value_or(*first);
   if (owner != model.table) {
     const bool is_renamed = seems_renamed(statements, found, owner);
-    if (!is_init || !is_renamed) refuse_taken(model, owner, is_renamed);
+    if (!is_init || !is_renamed) throw_delivery_table_taken(model, owner, is_renamed);
     found.new_name = model.table;
   }
   model.table = *first;
@@ -77,7 +78,7 @@ void add_create_time(const Dialect& dialect, const TableFacts& facts, TableModel
 
 /// Picks the first of the product's layouts that fits. If none does, errors refer to the last, which needs the least.
 /// With `as_copied`, a layout must fit the existing copies too, so that only `init` changes to one with more columns.
-Described describe(Statements& statements, const TableModel& given, bool as_copied = false) {
+ResolvedTableModel describe(Statements& statements, const TableModel& given, bool as_copied = false) {
   statements.driver().dialect->check_delivery_table(given);
   std::vector<TableModel> models;
   for (TableModel& layout : product_layouts(given.layout)) {
@@ -91,10 +92,10 @@ Described describe(Statements& statements, const TableModel& given, bool as_copi
                        [&](const auto& one) { return facts.column(one.second) != nullptr; });
   };
   const auto fits_copies = [&](TableModel model) {
-    if (!as_copied || !RowCopies::are_needed(model)) return true;
+    if (!as_copied || !RowCopies::are_needed_for(model)) return true;
     model.table = models.back().table;
     const TableFacts copies =
-        read_facts(statements, RowCopies::name_beside(state_of_filter(statements, model).delivery_table));
+        read_facts(statements, RowCopies::copies_table_name(state_of_filter(statements, model).delivery_table));
     return copies.columns.empty() || fits(copies, model);
   };
   for (auto model = models.begin();; ++model) {
@@ -121,28 +122,28 @@ AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts
   return {model, std::move(facts), std::move(times), dialect, std::move(original_key)};
 }
 
-[[noreturn]] void refuse_without(const TableModel& model, const std::string& side_table) {
+[[noreturn]] void throw_missing_side_table(const TableModel& model, const std::string& side_table) {
   throw StorageError(ErrorCode::schema,
                      "table '" + model.table + "' has no " + side_table + " beside it; create it with `waybill init`",
                      SchemaFault::missing_table);
 }
 
 void require_served(const TableModel& model, const std::optional<std::string>& served) {
-  if (!served) refuse_without(model, model.delivery_table);
-  if (*served != model.table) refuse_taken(model, *served);
+  if (!served) throw_missing_side_table(model, model.delivery_table);
+  if (*served != model.table) throw_delivery_table_taken(model, *served);
 }
 
 /// The tables and notes that `init` creates for a model.
-struct Plan {
-  Plan(Statements& statements, const TableModel& given) {
-    Described found = describe(statements, given);
+struct DeliveryTablesPlan {
+  DeliveryTablesPlan(Statements& statements, const TableModel& given) {
+    ResolvedTableModel found = describe(statements, given);
     follow_rename(statements, found, true);
     if (!found.new_name.empty()) rename = {renamed_note(statements.driver(), found.model), found.new_name};
-    filter = decide_filter(statements, found.model, found.facts);
+    filter = assign_state_to_filter(statements, found.model, found.facts);
     model = std::move(found.model);
     model.delivery_table = filter.delivery_table;
     const std::string_view create = statements.text("create_delivery_table");
-    if (RowCopies::are_needed(model)) {
+    if (RowCopies::are_needed_for(model)) {
       assumption = statements.driver().dialect->times_of(statements, model, found.facts)->assumption();
       copies = std::make_unique<RowCopies>(statements, model, found.facts);
       script = AdoptedTable::render_delivery(create, model);
@@ -164,13 +165,13 @@ struct Plan {
 }  // namespace
 
 ServedTable read_served_table(Statements& statements, const TableModel& given) {
-  Described found = describe(statements, given, true);
+  ResolvedTableModel found = describe(statements, given, true);
   follow_rename(statements, found, false);
   TableModel& model = found.model;
   TableFacts& facts = found.facts;
   FilterState filter = state_of_filter(statements, model);
   model.delivery_table = filter.delivery_table;
-  if (!RowCopies::are_needed(model)) {
+  if (!RowCopies::are_needed_for(model)) {
     AdoptedTable table = adopted(statements, model, std::move(facts));
     require_served(model, served_table(statements, model));
     for (Finding& finding : delivery_key_findings(statements, table)) filter.findings.push_back(std::move(finding));
@@ -180,18 +181,18 @@ ServedTable read_served_table(Statements& statements, const TableModel& given) {
   require_served(model, served_table(statements, model));
   copies->require_current();
   facts = copies->facts();
-  if (facts.columns.empty()) refuse_without(model, copies->table());
+  if (facts.columns.empty()) throw_missing_side_table(model, copies->table());
   AdoptedTable table = adopted(statements, copies->model(), std::move(facts), copies->key());
   return {std::move(table), std::move(filter.scope), std::move(filter.findings), std::move(copies)};
 }
 
 std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model) {
-  Described found = describe(statements, model);
+  ResolvedTableModel found = describe(statements, model);
   return {std::move(found.model), std::move(found.facts)};
 }
 
 bool is_delivery_table_taken(Statements& statements, const TableModel& model) {
-  const Described found = describe(statements, model);
+  const ResolvedTableModel found = describe(statements, model);
   if (!has_table(statements, "waybill_note")) return false;
   const std::optional<std::string> first = served_table(statements, found.model);
   if (!first) return false;
@@ -200,7 +201,7 @@ bool is_delivery_table_taken(Statements& statements, const TableModel& model) {
 }
 
 std::vector<std::string> tables_of(Statements& statements, const TableModel& given) {
-  Described found = describe(statements, given);
+  ResolvedTableModel found = describe(statements, given);
   follow_rename(statements, found, false);
   const std::string delivery = state_of_filter(statements, found.model).delivery_table;
   // The rows of all filters are in one table, and their subscriptions in others, so their states belong together.
@@ -210,8 +211,8 @@ std::vector<std::string> tables_of(Statements& statements, const TableModel& giv
   const std::vector<std::string> deliveries = tables;
   tables.push_back(found.facts.name);
   for (const std::string& one : deliveries)
-    if (const std::string copies = RowCopies::name_beside(one);
-        RowCopies::are_needed(found.model) && (one == delivery || has_table(statements, copies)))
+    if (const std::string copies = RowCopies::copies_table_name(one);
+        RowCopies::are_needed_for(found.model) && (one == delivery || has_table(statements, copies)))
       tables.push_back(copies);
   return tables;
 }
@@ -221,7 +222,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
                             const std::function<void(const std::function<void()>&)>& at_once) {
   const auto create = [&](const TableModel& given) {
     at_once([&] {
-      const Plan plan(statements, given);
+      const DeliveryTablesPlan plan(statements, given);
       const auto served = served_table(statements, plan.model);
       if (served) require_served(plan.model, served);
       const std::string_view functions = statements.driver().text(kFunctions);
@@ -233,7 +234,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       if (plan.table) KeyReuse::start(statements, *plan.table);
       if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
       if (!plan.filter.note.empty()) statements.set_note(plan.filter.note_name, plan.filter.note);
-      statements.set_note(served_note(statements.driver(), plan.model.delivery_table), plan.model.table);
+      statements.set_note(served_table_note_name(statements.driver(), plan.model.delivery_table), plan.model.table);
       if (log && !plan.filter.remarks.empty())
         log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.remarks);
       if (log && !plan.assumption.empty()) log(LogLevel::info, plan.assumption);
@@ -256,14 +257,14 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
            ";\n\n";
   };
   const auto served = [&](const TableModel& model) {
-    return note(served_note(driver, model.delivery_table), "'" + model.table + "'");
+    return note(served_table_note_name(driver, model.delivery_table), "'" + model.table + "'");
   };
   const TableModel& message = *known_table("biz_message_event");
   std::string text(driver.text(kFunctions));
   text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
           "\n\n" + served(message);
   if (!chosen || chosen->table == message.table) return text;
-  const Plan plan(connect(), *chosen);
+  const DeliveryTablesPlan plan(connect(), *chosen);
   text += plan.script + "\n\n";
   if (plan.copies)
     for (const std::string& statement : plan.copies->script()) text += statement + ";\n\n";

@@ -63,7 +63,7 @@ const TableFacts::Column& AdoptedTable::mapped(std::string_view name) const {
 }
 
 std::string AdoptedTable::as_int(const Column& theirs, const std::string& otherwise) const {
-  const std::string fits = dialect_->is_int(theirs);
+  const std::string fits = dialect_->is_int32_condition(theirs);
   if (fits.empty()) return "COALESCE(" + in_row(theirs) + ", " + otherwise + ")";
   return "CASE WHEN " + fits + " THEN " + dialect_->as_int(theirs) + " ELSE " + otherwise + " END";
 }
@@ -80,7 +80,7 @@ std::string AdoptedTable::has_key() const {
 /// Returns whether the field's text may be longer than the delivery table keeps it.
 bool AdoptedTable::may_be_too_long(std::string_view name) const {
   const auto is_long = [&](const Column& theirs) {
-    return theirs.max_chars > kKeptChars || dialect_->may_be_long(theirs);
+    return theirs.max_chars > kKeptChars || dialect_->may_exceed_kept_length(theirs);
   };
   if (const Column* theirs = origin(name)) return is_long(*theirs);
   if (name != "event_no" || is_numbered_by_key_) return false;
@@ -129,9 +129,10 @@ std::string AdoptedTable::flaw() const {
       has(name) && !model_.paths.contains(std::string(name)) && dialect_->may_hold_bytes(mapped(name)))
     branches +=
         problem_when("NOT " + dialect_->is_utf8(mapped(name)), mapped(name), name, "holds bytes that are not UTF-8");
-  if (const Column* theirs = origin("event_version"); theirs != nullptr && !dialect_->is_int(*theirs).empty())
-    branches +=
-        problem_when("NOT " + dialect_->is_int(*theirs), *theirs, "event_version", "is not a 32-bit whole number");
+  if (const Column* theirs = origin("event_version");
+      theirs != nullptr && !dialect_->is_int32_condition(*theirs).empty())
+    branches += problem_when("NOT " + dialect_->is_int32_condition(*theirs), *theirs, "event_version",
+                             "is not a 32-bit whole number");
   // An event must not go out before it is due, so an unreadable due time makes it invalid.
   constexpr std::string_view kDue = "next_retry_time";
   if (const Column* theirs = origin(kDue)) {

@@ -1,3 +1,6 @@
+// Implements ClaimPasses, the order in which every SQL store looks for events to claim. A "pass" is one scan for one
+// kind of due event: retries, scheduled events or new events.
+
 #include "common/claim/claim_passes.hpp"
 
 #include <algorithm>
@@ -10,7 +13,7 @@
 namespace waybill::backends {
 
 void ClaimPasses::start_over() noexcept {
-  retries_ = scheduled_ = Timed{};
+  retries_ = scheduled_ = DueTimeScanState{};
   cursor_.start_over();
 }
 
@@ -35,7 +38,7 @@ void ClaimPasses::reset_cursors_if_changed(const ClaimRequest& request) {
     recoveries += rule.endpoints->recoveries;
     for (const auto& [endpoint, most] : rule.endpoints->most) open += most != 0 ? 1 : 0;
   }
-  if (std::exchange(recoveries_, recoveries) != recoveries || scans_all) cursor_.sweep_again();
+  if (std::exchange(seen_recovery_count_, recoveries) != recoveries || scans_all) cursor_.sweep_again();
   if (std::exchange(open_endpoints_, open) < open) note_change();
 }
 
@@ -43,7 +46,7 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   request_ = &request;
   now_ = now;
   result_ = ClaimResult{};
-  passed_->written.clear();
+  rows_to_skip_->written.clear();
   if (scope_of(request) == ClaimRestriction::Scope::listed) {
     budget_ = ClaimBudget();
     take_listed(request.restriction->ids);
@@ -52,9 +55,9 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   reset_cursors_if_changed(request);
   quota_ = EndpointQuota(request.routes);
   budget_ = ClaimBudget(request);
-  constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !passed_->ids.empty();
+  constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !rows_to_skip_->ids.empty();
   takes_new_ = scope_of(request) == ClaimRestriction::Scope::all;
-  for (Timed* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
+  for (DueTimeScanState* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
   const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
   if (begin_passes()) {
     budget_.begin_share(shares.retries);
@@ -70,7 +73,7 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
 }
 
 void ClaimPasses::take_timed(Source source, std::size_t most) {
-  Timed& timed = source == Source::retries ? retries_ : scheduled_;
+  DueTimeScanState& timed = source == Source::retries ? retries_ : scheduled_;
   if (source == Source::retries) most = std::min(most, quota_.retries_left());
   const bool follows = source == Source::scheduled && request_->ordering == Ordering::aggregate;
   if (follows) most -= follow_leaders(most);
@@ -89,10 +92,10 @@ void ClaimPasses::take_timed(Source source, std::size_t most) {
 
 std::size_t ClaimPasses::follow_leaders(std::size_t most) {
   std::size_t used = 0;
-  while (!settled_leaders_.empty() && used < most) {
+  while (!settled_leader_ids_.empty() && used < most) {
     const std::size_t before = result_.events.size();
-    used += follow(settled_leaders_, kNoEnd, most - used);
-    if (used < most) settled_leaders_.pop_back();  // Otherwise the next pass may have room for more of it.
+    used += follow(settled_leader_ids_, kNoEnd, most - used);
+    if (used < most) settled_leader_ids_.pop_back();  // Otherwise the next pass may have room for more of it.
     if (result_.events.size() > before) remember_leaders(result_.events.size() - 1);
   }
   return used;
@@ -100,9 +103,9 @@ std::size_t ClaimPasses::follow_leaders(std::size_t most) {
 
 void ClaimPasses::remember_leaders(std::size_t first) {
   constexpr std::size_t kMostLeaders = 10'000;  // Bounds the sets, since other connections settle some leaders.
-  if (leaders_.size() > kMostLeaders) leaders_.clear();
-  if (settled_leaders_.size() > kMostLeaders) settled_leaders_.clear();
-  for (const Event& event : std::span(result_.events).subspan(first)) leaders_.insert(event.id);
+  if (leader_event_ids_.size() > kMostLeaders) leader_event_ids_.clear();
+  if (settled_leader_ids_.size() > kMostLeaders) settled_leader_ids_.clear();
+  for (const Event& event : std::span(result_.events).subspan(first)) leader_event_ids_.insert(event.id);
 }
 
 void ClaimPasses::lend(std::size_t kept) {
@@ -112,7 +115,7 @@ void ClaimPasses::lend(std::size_t kept) {
 }
 
 void ClaimPasses::note_written(const std::vector<Event>& events) {
-  for (const Event& event : events) passed_->written.push_back(event.id);
+  for (const Event& event : events) rows_to_skip_->written.push_back(event.id);
 }
 
 void ClaimPasses::add_claimed(std::vector<Event> events) {

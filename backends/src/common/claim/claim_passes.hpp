@@ -32,15 +32,15 @@ class ClaimPasses : protected NewEventCursor::Rows {
   /// Reports that the event was settled, so that its aggregate may move.
   void hint(std::int64_t event_id) {
     if (cursor_.engaged() && last_request_.ordering == Ordering::aggregate) cursor_.hint(event_id);
-    if (leaders_.erase(event_id) != 0) settled_leaders_.push_back(event_id);
+    if (leader_event_ids_.erase(event_id) != 0) settled_leader_ids_.push_back(event_id);
   }
   /// Resets all cursors, because an event that they have already passed may have become claimable.
   virtual void start_over() noexcept;
   /// Counts a claim that the store has done without the passes, since small claims take turns (see ClaimShares).
-  void count_turn() noexcept { ++turn_; }
+  void count_external_claim() noexcept { ++turn_; }
   [[nodiscard]] NewEventCursor& cursor() noexcept { return cursor_; }
   /// Sets the rows that claims must skip because the database refuses to change them. Call it before the first claim.
-  void pass_over(PassedRows& rows) noexcept { passed_ = &rows; }
+  void set_rows_to_skip(PassedRows& rows) noexcept { rows_to_skip_ = &rows; }
 
  protected:
   using Walk = NewEventCursor::Walk;
@@ -72,7 +72,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   [[nodiscard]] std::size_t fitting(std::size_t most) const {
     return std::min(most, budget_.pass().room_for(event_bytes_));
   }
-  [[nodiscard]] bool is_passed(std::int64_t event_id) const { return passed_->ids.contains(event_id); }
+  [[nodiscard]] bool is_passed(std::int64_t event_id) const { return rows_to_skip_->ids.contains(event_id); }
   [[nodiscard]] bool is_midway() const noexcept { return retries_.place.id != 0 || scheduled_.place.id != 0; }
 
   // These describe the running claim.
@@ -88,7 +88,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   std::size_t event_bytes_{0};  ///< The average size of an event, if the dialect has to ask for rows ahead.
 
  private:
-  struct Timed {
+  struct DueTimeScanState {
     Place place;
     bool more{false};  ///< The running claim stopped before the end.
     bool done{false};  ///< The running claim has seen all, and left none that it may take later.
@@ -114,17 +114,17 @@ class ClaimPasses : protected NewEventCursor::Rows {
   /// Remembers the result's events from index `first` on as leaders.
   void remember_leaders(std::size_t first);
 
-  PassedRows* passed_{nullptr};
+  PassedRows* rows_to_skip_{nullptr};
   std::uint64_t turn_{0};
   ClaimRequest last_request_;  ///< The cursors hold as long as claims have these routes, order and partitions.
-  std::uint64_t recoveries_{0};
+  std::uint64_t seen_recovery_count_{0};
   std::size_t open_endpoints_{0};
-  Timed retries_;
-  Timed scheduled_;
+  DueTimeScanState retries_;
+  DueTimeScanState scheduled_;
   /// A leader is a scheduled event that was found only after skipping many others. Once it is settled, the next events
   /// of its aggregate are read by id, which avoids another such walk.
-  std::unordered_set<std::int64_t> leaders_;
-  std::vector<std::int64_t> settled_leaders_;
+  std::unordered_set<std::int64_t> leader_event_ids_;
+  std::vector<std::int64_t> settled_leader_ids_;
 };
 
 }  // namespace waybill::backends

@@ -1,3 +1,7 @@
+// Implements RefusedRows, which keeps an outbox row that the database refuses to update (because of a constraint or a
+// trigger, say) from holding up the others. A refused batch is halved until the row is found. Claims then skip that
+// row, and try it again from time to time.
+
 #include "common/claim/refused_rows.hpp"
 
 #include <algorithm>
@@ -95,7 +99,7 @@ ClaimResult RefusedRows::claim(const ClaimRequest& request) {
   if (written.empty()) throw StorageError(ErrorCode::invalid, *why);
   // A row that was refused before is the likely cause. If it is not, it only waits for its next turn.
   std::vector<std::int64_t> suspects = written;
-  if (suspects.size() > 1) std::erase_if(suspects, [&](std::int64_t id) { return !released_.contains(id); });
+  if (suspects.size() > 1) std::erase_if(suspects, [&](std::int64_t id) { return !retrying_ids_.contains(id); });
   if (suspects.size() == 1)
     skip_row(suspects.front(), *why);
   else
@@ -208,23 +212,23 @@ std::vector<ExpiredLease> RefusedRows::expired(
 
 // Each refusal is an error in the server's log, so only one row is tried at a time until one gets through.
 void RefusedRows::release_for_retry() {
-  if (retry_queue_.empty() && released_.empty()) return;
+  if (retry_queue_.empty() && retrying_ids_.empty()) return;
   const Moment now = std::chrono::steady_clock::now();
-  if (now < release_at_) return;
-  release_at_ = now + kReleaseEvery;
-  if (recorded_id_ && released_.contains(*recorded_id_)) recorded_id_.reset();
-  released_.clear();
-  for (; !retry_queue_.empty() && released_.size() < next_release_; retry_queue_.pop_front()) {
+  if (now < next_retry_at_) return;
+  next_retry_at_ = now + kReleaseEvery;
+  if (recorded_id_ && retrying_ids_.contains(*recorded_id_)) recorded_id_.reset();
+  retrying_ids_.clear();
+  for (; !retry_queue_.empty() && retrying_ids_.size() < next_retry_size_; retry_queue_.pop_front()) {
     store_.passed_rows().ids.erase(retry_queue_.front());
-    released_.insert(retry_queue_.front());
+    retrying_ids_.insert(retry_queue_.front());
   }
-  next_release_ = std::min(2 * next_release_, kMaxSkippedRows);
+  next_retry_size_ = std::min(2 * next_retry_size_, kMaxSkippedRows);
 }
 
 void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
-  released_.erase(id);
-  next_release_ = 1;
-  release_at_ = std::chrono::steady_clock::now() + kReleaseEvery;
+  retrying_ids_.erase(id);
+  next_retry_size_ = 1;
+  next_retry_at_ = std::chrono::steady_clock::now() + kReleaseEvery;
   if (store_.passed_rows().ids.insert(id).second) retry_queue_.push_back(id);
   try {
     report_refusal(id, why);
@@ -235,10 +239,10 @@ void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
 
 void RefusedRows::report_refusal(std::int64_t id, const std::string& why) {
   if (const Moment now = std::chrono::steady_clock::now(); now >= log_again_at_) {
-    logged_.clear();
+    logged_ids_.clear();
     log_again_at_ = now + kLogAgainAfter;
   }
-  const bool logs = log_ && logged_.size() < kMostLogged && logged_.insert(id).second;
+  const bool logs = log_ && logged_ids_.size() < kMostLogged && logged_ids_.insert(id).second;
   if (!logs && recorded_id_ && recorded_id_ != id) return;
   const std::optional<Event> row = row_of(store_, id);
   if (!row) return;

@@ -72,11 +72,11 @@ class RefusedRows {
   Writes writes_;
   std::size_t claim_limit_{SIZE_MAX};     ///< The size of a claim, which is halved while the row to blame is unknown.
   std::deque<std::int64_t> retry_queue_;  ///< The skipped rows, in the order in which they will be tried again.
-  std::set<std::int64_t> released_;       ///< The rows that are being tried again.
-  std::size_t next_release_{1};           ///< How many rows are tried next: twice as many while none is refused.
-  Moment release_at_{};
+  std::set<std::int64_t> retrying_ids_;   ///< The rows that are being tried again.
+  std::size_t next_retry_size_{1};        ///< How many rows are tried next: twice as many while none is refused.
+  Moment next_retry_at_{};
   std::optional<std::int64_t> recorded_id_;  ///< The row that is recorded in the metadata entry for findings().
-  std::set<std::int64_t> logged_;
+  std::set<std::int64_t> logged_ids_;
   Moment log_again_at_{};
 };
 

@@ -1,3 +1,6 @@
+// Handles a "repetition": a row of the outbox whose event number or id is already in the archive. The row is detected
+// when it is claimed or archived, and its number is changed to `NUMBER#ID`.
+
 #include "common/claim/repetitions.hpp"
 
 #include "common/rollup.hpp"
@@ -26,7 +29,7 @@ std::set<std::string> archived_among(Table& table, std::span<const Event> events
 }
 
 /// Returns `NUMBER#ID`, counting the ID up until neither the table nor the archive has that number.
-std::string free_number(Statements& upkeep, std::string_view number, std::int64_t id) {
+std::string unused_event_number(Statements& upkeep, std::string_view number, std::int64_t id) {
   constexpr std::size_t kLongest = 64;
   for (auto suffix = static_cast<std::uint64_t>(id);; ++suffix) {
     const std::string end = "#" + std::to_string(suffix);
@@ -41,7 +44,7 @@ std::string free_number(Statements& upkeep, std::string_view number, std::int64_
 }
 
 void resolve_repetition(Table& table, Event event, ClaimResult& claimed) {
-  const std::string number = free_number(table.upkeep(), event.event_no, event.id);
+  const std::string number = unused_event_number(table.upkeep(), event.event_no, event.id);
   table.upkeep().named("renumber").add(number).add_id(event.id).run();
   // After the renumbering, the old number finds the archived event.
   const std::optional<Event> first = table.find(event.event_no);
@@ -56,7 +59,7 @@ void resolve_repetition(Table& table, Event event, ClaimResult& claimed) {
   event.event_no = number;
   event.publish_status = status;
   event.fail_reason = reason;
-  note_claimed(table, std::span(&event, 1));
+  queue_unoffered_claimed_events(table, std::span(&event, 1));
   claimed.dead.push_back(std::move(event));
 }
 
@@ -89,7 +92,7 @@ std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> e
 void archive_apart(Statements& upkeep, std::int64_t id) {
   constexpr std::string_view kRenamed = "id, event_no, ";
   std::string number = first_text(upkeep.named("number_of_row").add_id(id)).value_or("");
-  if (finds_a_row(upkeep.named("find_archived").add(number))) number = free_number(upkeep, number, id);
+  if (finds_a_row(upkeep.named("find_archived").add(number))) number = unused_event_number(upkeep, number, id);
   auto archive_id = static_cast<std::uint64_t>(id);
   const auto is_taken = [&] {
     return finds_a_row(upkeep.named("archived_id").add_id(static_cast<std::int64_t>(archive_id)));

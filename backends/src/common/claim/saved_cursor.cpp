@@ -1,3 +1,6 @@
+// Saves the cursor of ordered claims in a metadata entry and restores it, so that a restarted relay need not scan past
+// all blocked events again.
+
 #include "common/claim/saved_cursor.hpp"
 
 #include <charconv>

@@ -24,14 +24,15 @@ inline constexpr std::int64_t kTrimEvery = 100;
 enum class Batching { together, one_by_one };
 
 /// Thrown when a statement for many settlements changed too few rows. It never reaches the store's caller.
-struct SomeFenced {};
+struct SomeSettlementsFenced {};
 
-/// Calls `transaction` with Batching::together. If that throws SomeFenced and so rolls back, repeats it row by row.
+/// Calls `transaction` with Batching::together. If that throws SomeSettlementsFenced and so rolls back, repeats it row
+/// by row.
 template <class Transaction>
 auto settle_with_fallback(Transaction transaction) {
   try {
     return transaction(Batching::together);
-  } catch (const SomeFenced&) {
+  } catch (const SomeSettlementsFenced&) {
     return transaction(Batching::one_by_one);
   }
 }
@@ -42,7 +43,7 @@ auto settle_with_fallback(Transaction transaction) {
 }
 
 /// Returns what a failure costs the event in attempts, if the settlement specifies that.
-[[nodiscard]] inline std::optional<AttemptCharge> charge_of(const Settlement& one) noexcept {
+[[nodiscard]] inline std::optional<AttemptCharge> attempt_charge_of(const Settlement& one) noexcept {
   return one.command == Command::fail ? one.charge : std::nullopt;
 }
 
@@ -50,7 +51,7 @@ auto settle_with_fallback(Transaction transaction) {
 [[nodiscard]] inline auto statement_key(const Settlement& one) {
   return std::tuple(one.command, has_due_time(one.command) ? one.next_retry_time : std::nullopt,
                     is_failure(one.command) ? std::string_view(one.reason) : std::string_view{}, one.cancel_if_dead,
-                    std::string_view(one.token.owner), one.token.version, charge_of(one));
+                    std::string_view(one.token.owner), one.token.version, attempt_charge_of(one));
 }
 
 using SettleRun = std::span<const Settlement* const>;
@@ -66,24 +67,25 @@ std::vector<SettleStatus> settle_in_runs(std::span<const Settlement> settlements
     const std::size_t most = batching == Batching::together ? std::min(longest(first), order.size()) : 1;
     for (count = 1; count < most && statement_key(*order[count]) == statement_key(first);) ++count;
     if (record(order.first(count))) continue;
-    if (count > 1) throw SomeFenced{};
+    if (count > 1) throw SomeSettlementsFenced{};
     statuses[static_cast<std::size_t>(&first - settlements.data())] = SettleStatus::fenced;
   }
   return statuses;
 }
 
-[[nodiscard]] inline std::vector<const Settlement*> addresses_of(std::span<const Settlement> settlements) {
+[[nodiscard]] inline std::vector<const Settlement*> pointers_to_settlements(std::span<const Settlement> settlements) {
   std::vector<const Settlement*> addresses;
   addresses.reserve(settlements.size());
   for (const Settlement& one : settlements) addresses.push_back(&one);
   return addresses;
 }
 
-[[nodiscard]] inline std::int64_t settled_id(const Settlement* one) noexcept { return one->token.id; }
+[[nodiscard]] inline std::int64_t event_id_of_settlement(const Settlement* one) noexcept { return one->token.id; }
 
 /// Returns the dialect's statement for an outcome, whose name is `settle_` and that of the command.
-[[nodiscard]] inline std::string_view settle_text(const Statements& statements, const Settlement& one) {
-  return statements.text(charge_of(one) ? "settle_fail_charged" : "settle_" + std::string(to_string(one.command)));
+[[nodiscard]] inline std::string_view settle_statement_sql(const Statements& statements, const Settlement& one) {
+  return statements.text(attempt_charge_of(one) ? "settle_fail_charged"
+                                                : "settle_" + std::string(to_string(one.command)));
 }
 
 }  // namespace waybill::backends

@@ -1,3 +1,7 @@
+// The SQL side of write-once delivery, in which a relay reads new events without claiming them and updates their rows
+// only after the delivery. No claim protects a row in between, so each row is locked and checked again before it is
+// marked as delivered.
+
 #include "common/claim/write_once_rows.hpp"
 
 #include <algorithm>
@@ -17,7 +21,7 @@ namespace {
 /// A run of at least this many consecutive ids gets its own statement, with BETWEEN in place of a list.
 constexpr std::size_t kShortestRange = 64;
 
-std::size_t run_length(std::span<const std::int64_t> ids) {
+std::size_t count_consecutive_ids(std::span<const std::int64_t> ids) {
   std::size_t length = 1;
   while (length < ids.size() && ids[length] - 1 == ids[length - 1]) ++length;
   return length;
@@ -28,10 +32,10 @@ template <class AddFirst, class Run>
 void for_each_id_batch(Statements& statements, std::string_view text, std::span<const std::int64_t> ids,
                        AddFirst add_first, Run run) {
   while (!ids.empty()) {
-    std::size_t count = run_length(ids);
+    std::size_t count = count_consecutive_ids(ids);
     const bool is_range = count >= kShortestRange;
     for (std::size_t next = 0; !is_range && count < std::min(ids.size(), kMostPlaces); count += next) {
-      next = run_length(ids.subspan(count));
+      next = count_consecutive_ids(ids.subspan(count));
       if (next >= kShortestRange) break;
     }
     const auto part = ids.first(is_range ? count : std::min(count, kMostPlaces));
@@ -109,7 +113,7 @@ std::vector<std::int64_t> ascending_ids(std::span<const Completion* const> event
 }
 
 /// Tells the subscriptions about these events, as a claim would. It reads only the columns that identify an event.
-void note_completed(Table& table, std::span<const std::int64_t> ids) {
+void tell_subscriptions_of_completed(Table& table, std::span<const std::int64_t> ids) {
   std::vector<Event> events;
   visit_rows(table.rows(), "offered_keys", ids, [&](const Statement& row) {
     Event& event = events.emplace_back();
@@ -119,7 +123,7 @@ void note_completed(Table& table, std::span<const std::int64_t> ids) {
     event.aggregate_id = row.text(3);
     event.event_type = row.text(4);
   });
-  note_claimed(table, events);
+  queue_unoffered_claimed_events(table, events);
 }
 
 }  // namespace
@@ -181,7 +185,7 @@ std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, s
   const std::vector<const Completion*> to_write = lock_new_rows(table, events, statuses);
   if (to_write.empty()) return statuses;
   if (has_subscriptions(statements, {})) {
-    note_completed(table, ascending_ids(to_write));
+    tell_subscriptions_of_completed(table, ascending_ids(to_write));
   } else if (rollup_cursor) {
     purge_delivered_rows(statements, cursor, ascending_ids(to_write), {to_write.back()->sent, to_write.back()->id});
     add_to_counter(statements, "purged", std::ssize(to_write));

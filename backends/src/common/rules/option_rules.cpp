@@ -1,3 +1,6 @@
+// Implements OptionRules, which reconciles the options in a store's URL with the rules that are kept in the store.
+// Settings such as `max_events` can be given in both places, and all processes must agree on them.
+
 #include "common/rules/option_rules.hpp"
 
 #include <algorithm>
@@ -14,7 +17,7 @@ namespace {
 
 constexpr std::array<std::string_view, 3> kLimitRules{"max_events", "max_bytes", "on_full"};
 
-bool is_first_time(const std::string& message) {
+bool is_first_logging_of(const std::string& message) {
   static std::mutex mutex;
   static auto& logged = *new std::set<std::string>;
   const std::lock_guard lock(mutex);
@@ -31,19 +34,19 @@ bool fits_rule(const RuleSpec& spec, const std::string& value) try {
 }  // namespace
 
 void OptionRules::find_requested(const RuleValues& defaults, const std::vector<std::string>& named) {
-  for (const auto& [name, value] : own_)
+  for (const auto& [name, value] : url_values_)
     if (!value.empty() && (value != defaults.at(name) || std::find(named.begin(), named.end(), name) != named.end()))
       requested_.emplace(name, value);
 }
 
 // A URL that sets one limit replaces all the limit rules that came from an earlier URL, including `on_full`. Otherwise
 // a URL that means to refuse events at its limit could inherit a rule that drops them.
-RuleValues OptionRules::requested_under(const StoreRules& rules) const {
+RuleValues OptionRules::requested_values_under(const StoreRules& rules) const {
   RuleValues requested = requested_;
   if (!requested.contains("max_events") && !requested.contains("max_bytes")) return requested;
   for (const std::string_view name : kLimitRules)
     if (const Rule* rule = rules.find(name); rule != nullptr && rule->origin == Rule::Origin::url)
-      requested.insert(*own_.find(name));
+      requested.insert(*url_values_.find(name));
   return requested;
 }
 
@@ -52,7 +55,7 @@ StoreRules OptionRules::after_opening(StoreRules rules, const StoreTraits& trait
   const bool has_preset = !preset_.empty() || rules.find("preset") != nullptr;
   RuleValues changes;
   if (!preset_.empty()) changes.emplace("preset", preset_);
-  for (const auto& [name, value] : requested_under(rules)) {
+  for (const auto& [name, value] : requested_values_under(rules)) {
     const RuleSpec& spec = *detail::find_rule_spec(name);
     const Rule* known = rules.find(name);
     const bool may_replace = known == nullptr || known->origin == Rule::Origin::url ||
@@ -89,8 +92,8 @@ std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits
 }
 
 RuleValues OptionRules::resolve(const StoreRules& rules, const LogSink& log) const {
-  RuleValues requested = requested_under(rules);
-  RuleValues values = own_;
+  RuleValues requested = requested_values_under(rules);
+  RuleValues values = url_values_;
   for (auto& [name, value] : values)
     if (std::string resolved = rules.resolve(name, requested[name], log); !resolved.empty())
       value = std::move(resolved);
@@ -100,7 +103,7 @@ RuleValues OptionRules::resolve(const StoreRules& rules, const LogSink& log) con
 void OptionRules::log_differences(const StoreRules& rules) const {
   if (!log_) return;
   const LogSink once = [this](LogLevel level, std::string_view line) {
-    if (is_first_time(place_ + std::string{line})) log_(level, line);
+    if (is_first_logging_of(log_dedup_prefix_ + std::string{line})) log_(level, line);
   };
   (void)resolve(rules, once);
   if (!preset_.empty() && rules.find("preset") == nullptr)

@@ -16,11 +16,11 @@ class OptionRules {
   /// identifies the store, so that a process logs a difference once and not for each connection.
   template <class Options>
   OptionRules(const Options& options, RuleValues own, const RuleValues& defaults, std::string place)
-      : own_(std::move(own)),
+      : url_values_(std::move(own)),
         preset_(options.preset),
         is_init_(options.mode == OpenMode::create),
         log_(options.log),
-        place_(std::move(place)) {
+        log_dedup_prefix_(std::move(place)) {
     find_requested(defaults, options.named);
   }
 
@@ -36,15 +36,15 @@ class OptionRules {
 
  private:
   void find_requested(const RuleValues& defaults, const std::vector<std::string>& named);
-  [[nodiscard]] RuleValues requested_under(const StoreRules& rules) const;
+  [[nodiscard]] RuleValues requested_values_under(const StoreRules& rules) const;
   [[nodiscard]] RuleValues resolve(const StoreRules& rules, const LogSink& log) const;
 
-  RuleValues own_;
-  RuleValues requested_{};  ///< The options of `own_` that were given explicitly or differ from their defaults.
+  RuleValues url_values_;
+  RuleValues requested_{};  ///< The options of `url_values_` that were given explicitly or differ from their defaults.
   std::string preset_;
   bool is_init_;
   LogSink log_;
-  std::string place_;
+  std::string log_dedup_prefix_;
 };
 
 /// Applies the rules of a store on a server. Returns true if its connection must be made anew, for another zone.

@@ -1,3 +1,6 @@
+// Finds the columns that an application has added to a table of events, so that their values go to the archive with the
+// rest of each row.
+
 #include "common/schema/archive_columns.hpp"
 
 #include <algorithm>
@@ -23,7 +26,7 @@ AddedColumns added_columns(Statements& statements, const std::string& table) {
   known.emplace_back("archive_time");
   AddedColumns added = read_columns(statements, table).columns;
   std::erase_if(added, [&](const auto& one) {
-    return one.generated || std::count(known.begin(), known.end(), in_small_letters(one.name)) != 0;
+    return one.generated || std::count(known.begin(), known.end(), to_lower_ascii(one.name)) != 0;
   });
   return added;
 }

@@ -1,3 +1,6 @@
+// Finds schema drift: it compares the columns and keys of Waybill's tables in a database with those that `waybill init`
+// would create, and notes which differences lose or delay events.
+
 #include "common/schema/drift.hpp"
 
 #include <algorithm>
@@ -20,15 +23,17 @@ bool affects_delivery(std::string_view column) {
   return hides_rows(column) || column == "retry_count" || column == "max_retry_count" || column == "version";
 }
 
-SomeRows some_rows(Statements& statements, std::string_view text, const std::string& table, const std::string& column) {
+RowCountWithExample count_rows_with_example(Statements& statements, std::string_view text, const std::string& table,
+                                            const std::string& column) {
   const auto query = statements.prepare(statements.text(text), {{"table", table}, {"column", column}});
   const Query row(*query);
-  return row->next() ? SomeRows{row->count(0), row->optional_text(1).value_or("NULL")} : SomeRows{};
+  return row->next() ? RowCountWithExample{row->count(0), row->optional_text(1).value_or("NULL")}
+                     : RowCountWithExample{};
 }
 
-void add_problem(ColumnDrift& drift, std::string problem, bool vital) {
+void add_problem(ColumnDrift& drift, std::string problem, bool loses_or_delays_events) {
   drift.problems.push_back(std::move(problem));
-  drift.vital = drift.vital || vital;
+  drift.loses_or_delays_events = drift.loses_or_delays_events || loses_or_delays_events;
 }
 
 void compare_values(const ShapeRules& rules, const ColumnShape& wanted, ColumnDrift& drift) {
@@ -46,19 +51,20 @@ void compare_values(const ShapeRules& rules, const ColumnShape& wanted, ColumnDr
 void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
   const ColumnShape& real = *drift.real;
   ColumnShape& mended = drift.mended;
-  const bool vital = affects_delivery(real.name);
+  const bool loses_or_delays_events = affects_delivery(real.name);
   if (wanted.not_null && !real.not_null) {
     mended.not_null = true;
-    add_problem(drift, "NULL allowed", vital);
+    add_problem(drift, "NULL allowed", loses_or_delays_events);
   }
   // The user may choose the default number of attempts, but not the initial status or the zone of the times.
   const bool is_fixed = hides_rows(real.name) || wanted.default_value.starts_with('(');
   if (!wanted.default_value.empty() &&
-      (is_fixed ? !says_the_same(real.default_value, wanted.default_value) : real.default_value.empty())) {
+      (is_fixed ? !are_equivalent_expressions(real.default_value, wanted.default_value) : real.default_value.empty())) {
     mended.default_value = wanted.default_value;
-    add_problem(drift, real.default_value.empty() ? "no default" : "the default " + real.default_value, vital);
+    add_problem(drift, real.default_value.empty() ? "no default" : "the default " + real.default_value,
+                loses_or_delays_events);
   }
-  if (!says_the_same(real.on_update, wanted.on_update)) {
+  if (!are_equivalent_expressions(real.on_update, wanted.on_update)) {
     mended.on_update = wanted.on_update;
     add_problem(drift, wanted.on_update.empty() ? real.on_update : "no " + wanted.on_update, false);
   }
@@ -87,7 +93,7 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
     drift.by_hand = drift.by_hand || !table.primary_key.empty();
   }
   if (drift.mended.not_null && !real->not_null) {
-    drift.nulls = if_visible([&] { return some_rows(statements, "null_rows", table.name, wanted.name); });
+    drift.nulls = if_visible([&] { return count_rows_with_example(statements, "null_rows", table.name, wanted.name); });
     if (drift.nulls.count != 0 && drift.mended.default_value.empty()) {
       add_problem(drift, "NULL in " + counted(drift.nulls.count, "row") + ", such as event " + drift.nulls.example,
                   false);
@@ -98,7 +104,7 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
 }
 
 /// Indexes of tables that were created without waybill may have a column more or less at the end, and serve as well.
-bool serves_as(const KeyShape& real, const KeyShape& wanted) {
+bool can_substitute_for_key(const KeyShape& real, const KeyShape& wanted) {
   if (wanted.unique) return real.unique && real.columns == wanted.columns;
   const auto needed = static_cast<std::ptrdiff_t>(std::min<std::size_t>(2, wanted.columns.size()));
   return std::ssize(real.columns) >= needed &&
@@ -107,12 +113,13 @@ bool serves_as(const KeyShape& real, const KeyShape& wanted) {
 
 void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive, TableDrift& table) {
   const KeyShape* real = table.real.key(wanted.name);
-  if (real != nullptr && serves_as(*real, wanted)) return;
+  if (real != nullptr && can_substitute_for_key(*real, wanted)) return;
   KeyDrift drift{wanted, real == nullptr, {}, !is_archive && is_status(wanted.columns.front()), false};
-  const auto stands_in = [&](const KeyShape& other) { return serves_as(other, wanted); };
+  const auto stands_in = [&](const KeyShape& other) { return can_substitute_for_key(other, wanted); };
   if (wanted.unique && std::none_of(table.real.keys.begin(), table.real.keys.end(), stands_in)) {
-    drift.vital = true;
-    drift.repeated = if_visible([&] { return some_rows(statements, "repeated_numbers", table.real.name, {}); });
+    drift.loses_or_delays_events = true;
+    drift.repeated =
+        if_visible([&] { return count_rows_with_example(statements, "repeated_numbers", table.real.name, {}); });
     // Each unique key of a partitioned table must include the partitioning column.
     drift.by_hand = drift.repeated.count != 0 || table.real.options.find("partition by") != std::string::npos;
   }
@@ -131,7 +138,7 @@ TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableS
           !wide.empty() && !(rules.converts_json && column.type == "json") && !hides_rows(column.name))
         column.type = std::move(wide);
     ColumnDrift one = compare_column(statements, rules, drift.real, column);
-    one.vital = one.vital && events == nullptr;
+    one.loses_or_delays_events = one.loses_or_delays_events && events == nullptr;
     if (!one.problems.empty()) drift.columns.push_back(std::move(one));
   }
   for (const KeyShape& key : wanted.keys) compare_key(statements, key, events != nullptr, drift);
@@ -140,9 +147,9 @@ TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableS
 
 }  // namespace
 
-bool says_the_same(std::string_view one, std::string_view other) {
+bool are_equivalent_expressions(std::string_view one, std::string_view other) {
   const auto normalized = [](std::string_view text) {
-    std::string kept = in_small_letters(text);
+    std::string kept = to_lower_ascii(text);
     std::erase_if(kept, [](char c) { return std::string_view(" \t\r\n()'\"").find(c) != std::string_view::npos; });
     // A store with a time zone adds its offset, which mysql_times.cpp checks.
     return kept.starts_with("utc_timestamp6+interval") ? std::string("utc_timestamp6") : kept;

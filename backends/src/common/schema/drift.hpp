@@ -42,30 +42,30 @@ auto if_visible(Read read) {
 }
 
 /// Compares two expressions, ignoring the quotes, brackets and letter case that databases change.
-[[nodiscard]] bool says_the_same(std::string_view one, std::string_view other);
+[[nodiscard]] bool are_equivalent_expressions(std::string_view one, std::string_view other);
 
 /// A count of rows, with the event number of one of them.
-struct SomeRows {
+struct RowCountWithExample {
   std::uint64_t count{0};
   std::string example;
 };
 
 /// How one column differs from its definition in the migrations.
 struct ColumnDrift {
-  std::optional<ColumnShape> real;    ///< Empty if the column is missing.
-  ColumnShape mended;                 ///< The repaired definition, which is never narrower than `real`.
-  std::vector<std::string> problems;  ///< Each is printed after the column's name.
-  SomeRows nulls;                     ///< The rows with NULL, if the column must not have any.
-  bool vital{false};                  ///< The drift loses or delays events.
-  bool by_hand{false};                ///< `init` can't repair it without guessing.
+  std::optional<ColumnShape> real;     ///< Empty if the column is missing.
+  ColumnShape mended;                  ///< The repaired definition, which is never narrower than `real`.
+  std::vector<std::string> problems;   ///< Each is printed after the column's name.
+  RowCountWithExample nulls;           ///< The rows with NULL, if the column must not have any.
+  bool loses_or_delays_events{false};  ///< The drift loses or delays events.
+  bool by_hand{false};                 ///< `init` can't repair it without guessing.
 };
 
 /// An index that is missing, or differs from its definition in the migrations.
 struct KeyDrift {
   KeyShape wanted;
-  bool missing{false};  ///< If false, a different key has its name.
-  SomeRows repeated;    ///< Duplicate event numbers that prevent a unique key.
-  bool vital{false};
+  bool missing{false};           ///< If false, a different key has its name.
+  RowCountWithExample repeated;  ///< Duplicate event numbers that prevent a unique key.
+  bool loses_or_delays_events{false};
   bool by_hand{false};
 };
 
@@ -91,6 +91,6 @@ struct TableDrift {
 [[nodiscard]] Finding id_order_finding(Statements& statements);
 
 /// Explains why the key can't be created, and what to do about it.
-[[nodiscard]] std::string repeated_text(const std::string& table, const KeyDrift& key);
+[[nodiscard]] std::string duplicate_values_advice(const std::string& table, const KeyDrift& key);
 
 }  // namespace waybill::backends

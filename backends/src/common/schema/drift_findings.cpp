@@ -16,37 +16,40 @@ constexpr std::string_view kKeepToolAway =
     "keep that tool away from waybill's tables (docs/operating/schema-tools.md), then run `waybill init`, which "
     "repairs them and keeps all rows; `waybill init --dry-run` shows how";
 
-Finding::Level level_of(bool vital) { return vital ? Finding::Level::error : Finding::Level::warning; }
+Finding::Level finding_level_of_drift(bool loses_or_delays_events) {
+  return loses_or_delays_events ? Finding::Level::error : Finding::Level::warning;
+}
 
 Finding columns_finding(const TableDrift& table, std::string_view cause) {
   std::map<std::string, std::vector<std::string>> columns_by_problem;
   std::vector<std::string> by_hand;
-  bool vital = false;
+  bool loses_or_delays_events = false;
   for (const ColumnDrift& column : table.columns) {
     for (const std::string& problem : column.problems) columns_by_problem[problem].push_back(column.mended.name);
     if (column.by_hand) by_hand.push_back(column.mended.name);
-    vital = vital || column.vital;
+    loses_or_delays_events = loses_or_delays_events || column.loses_or_delays_events;
   }
   std::vector<std::string> list;
   for (const auto& [problem, columns] : columns_by_problem) list.push_back(list_of(columns) + ": " + problem);
   std::string advice(kKeepToolAway);
   if (!by_hand.empty())
     advice += ". It can't repair " + list_of(by_hand) + ": do so by hand, as `waybill init --print-sql` shows";
-  return {level_of(vital), "columns",
+  return {finding_level_of_drift(loses_or_delays_events), "columns",
           table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
 Finding keys_finding(const TableDrift& table, std::string_view cause) {
   std::vector<std::string> list;
   std::string advice(kKeepToolAway);
-  bool vital = false;
+  bool loses_or_delays_events = false;
   for (const KeyDrift& key : table.keys) {
-    const char* effect = key.wanted.unique && key.vital ? ", so that an event can be written and delivered twice" : "";
+    const char* effect =
+        key.wanted.unique && key.loses_or_delays_events ? ", so that an event can be written and delivered twice" : "";
     list.push_back(key.wanted.name + (key.missing ? " is missing" : " was changed") + effect);
-    if (key.by_hand) advice += ". But " + repeated_text(table.real.name, key);
-    vital = vital || key.vital;
+    if (key.by_hand) advice += ". But " + duplicate_values_advice(table.real.name, key);
+    loses_or_delays_events = loses_or_delays_events || key.loses_or_delays_events;
   }
-  return {level_of(vital), "keys",
+  return {finding_level_of_drift(loses_or_delays_events), "keys",
           table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
@@ -55,7 +58,7 @@ void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
   std::string first;
   std::vector<std::string> others;
   for (const ColumnDrift& column : table.columns) {
-    if (column.nulls.count == 0 || !column.vital || column.by_hand) continue;
+    if (column.nulls.count == 0 || !column.loses_or_delays_events || column.by_hand) continue;
     const std::string rows = counted(column.nulls.count, "row") + " without " + column.mended.name;
     if (first.empty())
       first = rows + ", such as event " + column.nulls.example;
@@ -72,7 +75,7 @@ void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
 }
 
 // The application's table is as its owner wants it, so only what hinders delivery is worth a warning.
-void add_hindrances(const TableDrift& table, std::vector<Finding>& findings) {
+void add_delivery_obstacle_findings(const TableDrift& table, std::vector<Finding>& findings) {
   const std::string& name = table.real.name;
   std::vector<std::string> short_ones;
   for (const ColumnDrift& column : table.columns) {
@@ -80,7 +83,7 @@ void add_hindrances(const TableDrift& table, std::vector<Finding>& findings) {
     if (!is_written || !column.real || column.real->type == column.mended.type) continue;
     // MODIFY drops whatever it does not repeat, such as the column's comment.
     std::string definition = column.real->text;
-    const std::size_t type = in_small_letters(definition).find(" " + column.real->type);
+    const std::size_t type = to_lower_ascii(definition).find(" " + column.real->type);
     if (type == std::string::npos) continue;
     short_ones.push_back("MODIFY " + definition.replace(type + 1, column.real->type.size(), column.mended.type));
   }
@@ -91,7 +94,7 @@ void add_hindrances(const TableDrift& table, std::vector<Finding>& findings) {
   std::vector<std::string> names;
   std::vector<std::string> additions;
   for (const KeyDrift& key : table.keys) {
-    if (!key.missing || !(key.vital || key.wanted.name == "idx_aggregate")) continue;
+    if (!key.missing || !(key.loses_or_delays_events || key.wanted.name == "idx_aggregate")) continue;
     names.push_back(key.wanted.name);
     additions.push_back("ADD " + key.wanted.text);
   }
@@ -175,7 +178,7 @@ std::optional<Finding> mixed_ids_finding(const std::vector<RowWithOwnId>& rows) 
 
 }  // namespace
 
-std::string repeated_text(const std::string& table, const KeyDrift& key) {
+std::string duplicate_values_advice(const std::string& table, const KeyDrift& key) {
   if (key.repeated.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";
   return key.wanted.name + " can't be created while " + table + " has event numbers more than once (" +
          std::to_string(key.repeated.count) + ", such as " + key.repeated.example +
@@ -187,7 +190,7 @@ std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& ru
   for (const TableDrift& drift : drift_of(statements, rules, table)) {
     add_hidden_rows(drift, findings);
     if (drift.is_applications) {
-      add_hindrances(drift, findings);
+      add_delivery_obstacle_findings(drift, findings);
       continue;
     }
     if (!drift.columns.empty()) findings.push_back(columns_finding(drift, rules.cause));

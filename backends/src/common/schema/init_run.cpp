@@ -1,3 +1,6 @@
+// Implements InitRun, which carries out one run of `waybill init` in any SQL dialect and reports each change. In a dry
+// run it only lists the changes.
+
 #include "common/schema/init_run.hpp"
 
 #include <algorithm>
@@ -62,10 +65,10 @@ std::string problems_of(const ColumnDrift& column) { return list_of(column.probl
 }  // namespace
 
 InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* lines)
-    : real_(statements), log_(std::move(log)), plan_(lines) {
+    : real_statements_(statements), log_(std::move(log)), plan_(lines) {
   if (plan_ == nullptr) return;
-  Driver driver = real_.driver();
-  driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_.driver(), sql); };
+  Driver driver = real_statements_.driver();
+  driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_statements_.driver(), sql); };
   driver.prepare_in_zone = nullptr;  // Preparing in the zone would bypass the dry run.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
     // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
@@ -111,9 +114,9 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
                                   problems_of(column) + "); `waybill init --print-sql` shows how it should be");
   for (const KeyDrift& key : drift.keys)
     if (key.by_hand && key.missing)
-      blocked_.push_back({table, key.wanted.name, repeated_text(table, key)});
+      uncreatable_keys_.push_back({table, key.wanted.name, duplicate_values_advice(table, key)});
     else if (key.by_hand && log_)
-      log_(LogLevel::warning, repeated_text(table, key));
+      log_(LogLevel::warning, duplicate_values_advice(table, key));
   std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.by_hand; });
   std::erase_if(drift.keys, [](const KeyDrift& key) { return key.by_hand || key.missing; });
   if (drift.columns.empty() && drift.keys.empty() && drift.archived_id == 0) return;
@@ -156,15 +159,16 @@ void InitRun::extend_archive(const std::string& table, const ShapeRules& rules) 
   for (const TableFacts::Column& column : lacking) {
     const std::string what = "column " + column.name + " of " + archive;
     change("create", what, [&] {
-      statements().driver().execute("ALTER TABLE " + archive + " ADD " + real_.driver().dialect->quoted(column.name) +
-                                        " " + column.definition + column.collation,
+      statements().driver().execute("ALTER TABLE " + archive + " ADD " +
+                                        real_statements_.driver().dialect->quoted(column.name) + " " +
+                                        column.definition + column.collation,
                                     "create " + what);
     });
   }
 }
 
 void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
-  const std::size_t newest = real_.driver().migrations;
+  const std::size_t newest = real_statements_.driver().migrations;
   if (found == 0) adopt(steps);
   const std::vector<MissingPart> before = found == newest ? std::vector<MissingPart>{} : steps.missing();
   if (plan_ == nullptr)
@@ -182,10 +186,11 @@ void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
   for (const MissingPart& part : before)
     if (is_told(part) && !is_among(missing, part.table, part.index)) log_(LogLevel::info, "created " + part.name());
   for (const MissingPart& part : missing)
-    if (!is_among(blocked_, part.table, part.index)) make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
+    if (!is_among(uncreatable_keys_, part.table, part.index))
+      make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
   note_makers(statements(), steps.rules);
   for (const std::string table : {kOutboxName, kJobsName}) extend_archive(table, steps.rules);
-  if (!blocked_.empty()) throw StorageError(ErrorCode::schema, blocked_.front().text);
+  if (!uncreatable_keys_.empty()) throw StorageError(ErrorCode::schema, uncreatable_keys_.front().text);
 }
 
 std::string spaced_out(std::string_view script) {

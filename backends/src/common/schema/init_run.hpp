@@ -25,7 +25,7 @@ class InitRun {
   InitRun(const InitRun&) = delete;
   InitRun& operator=(const InitRun&) = delete;
 
-  [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_; }
+  [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_statements_; }
   /// Returns the log to pass to make_parts() and create_delivery_tables().
   [[nodiscard]] const LogSink& log() const noexcept { return log_; }
 
@@ -42,11 +42,11 @@ class InitRun {
   /// Gives the table's archive the columns that the application has added to the table.
   void extend_archive(const std::string& table, const ShapeRules& rules);
 
-  Statements& real_;
+  Statements& real_statements_;
   LogSink log_;
   std::vector<std::string>* plan_;
   std::optional<Statements> dry_run_;
-  std::vector<MissingPart> blocked_;  ///< Keys that can't be created, each with the reason in `text`.
+  std::vector<MissingPart> uncreatable_keys_;  ///< Keys that can't be created, each with the reason in `text`.
 };
 
 /// Puts an empty line between the statements of a script, so that any program can split them.

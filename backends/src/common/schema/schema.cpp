@@ -1,3 +1,6 @@
+// Reads and checks the schema version of an SQL store, and handles the tables and indexes that the database lacks (its
+// "missing parts").
+
 #include "common/schema/schema.hpp"
 
 #include "waybill/error.hpp"

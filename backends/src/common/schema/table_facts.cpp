@@ -1,3 +1,5 @@
+// Reads the columns and indexes of a table from the database's catalogue into TableFacts.
+
 #include "common/schema/table_facts.hpp"
 
 #include <strings.h>

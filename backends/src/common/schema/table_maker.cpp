@@ -1,3 +1,6 @@
+// Decides whether a table with one of Waybill's names was created by Waybill or by the application. `waybill init`
+// repairs Waybill's own tables, but does not alter the application's.
+
 #include "common/schema/table_maker.hpp"
 
 #include <algorithm>
@@ -13,11 +16,11 @@ bool has_note(Statements& statements, std::string_view name) {
   return if_visible([&] { return statements.note(name).has_value(); });
 }
 
-bool has_our_times(const ShapeRules& rules, const TableShape& table) {
+bool has_waybill_time_defaults(const ShapeRules& rules, const TableShape& table) {
   const TableShape ours = shape_in(rules.script, table.name, rules.escapes);
   for (const char* name : {"create_time", "update_time"})
     if (const ColumnShape* time = table.column(name);
-        time && says_the_same(time->default_value, ours.column(name)->default_value))
+        time && are_equivalent_expressions(time->default_value, ours.column(name)->default_value))
       return true;
   return false;
 }
@@ -27,8 +30,9 @@ bool has_our_times(const ShapeRules& rules, const TableShape& table) {
 bool is_as_in_reference(const TableShape& table) {
   const ColumnShape* time = table.column("create_time");
   const ColumnShape* number = table.column("event_no");
-  return time != nullptr && time->type == "datetime" && says_the_same(time->default_value, "current_timestamp") &&
-         number != nullptr && !number->collation.ends_with("_bin");
+  return time != nullptr && time->type == "datetime" &&
+         are_equivalent_expressions(time->default_value, "current_timestamp") && number != nullptr &&
+         !number->collation.ends_with("_bin");
 }
 
 }  // namespace
@@ -40,7 +44,7 @@ bool is_applications(Statements& statements, const ShapeRules& rules, const Tabl
     return std::none_of(table.keys.begin(), table.keys.end(), is_ours) &&
            is_applications(statements, rules, table.name.substr(0, table.name.size() - kArchiveSuffix.size()));
   }
-  if ((table.name == kOutboxName && !rules.keeps_outbox) || has_our_times(rules, table)) return false;
+  if ((table.name == kOutboxName && !rules.keeps_outbox) || has_waybill_time_defaults(rules, table)) return false;
   if (is_as_in_reference(table) || has_note(statements, notes::named(notes::kApplicationsTable, table.name)) ||
       if_visible([&] { return schema_version(statements) == 0; }))
     return true;
@@ -67,7 +71,7 @@ void note_makers(Statements& statements, const ShapeRules& rules) {
     const TableShape table = if_visible([&] { return rules.read(statements, name); });
     const std::string note = notes::named(notes::kApplicationsTable, name);
     if (is_applications(statements, rules, table)) statements.add_note(note, "yes");
-    if (!has_our_times(rules, table)) continue;
+    if (!has_waybill_time_defaults(rules, table)) continue;
     if (has_note(statements, note)) statements.named("erase_note").add(note).run();
     if (name == kJobsName) statements.add_note(notes::kMaker, "waybill");
   }

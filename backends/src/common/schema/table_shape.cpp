@@ -1,3 +1,6 @@
+// A small parser of CREATE TABLE, CREATE INDEX and ALTER TABLE statements. It gives a table's columns and keys (its
+// "shape"), so that the migration scripts can be compared with the tables that a database has.
+
 #include "common/schema/table_shape.hpp"
 
 #include <algorithm>
@@ -58,18 +61,18 @@ std::vector<SqlWords> split_words(SqlWords words, std::string_view separator) {
   return parts;
 }
 
-std::string as_written(SqlWords words) {
+std::string source_text_of(SqlWords words) {
   return words.empty() ? std::string{} : std::string(words.front().data(), words.back().data() + words.back().size());
 }
 
 /// `choices` must be in lower case, with a blank on both sides of each.
 bool is_one_of(SqlWords words, std::size_t at, std::string_view choices) {
-  return at < words.size() && choices.find(" " + in_small_letters(words[at]) + " ") != std::string_view::npos;
+  return at < words.size() && choices.find(" " + to_lower_ascii(words[at]) + " ") != std::string_view::npos;
 }
 
 std::string bare_name(std::string_view word) {
   const bool is_quoted = word.size() > 1 && word.find_first_of("`\"'[") == 0;
-  return in_small_letters(is_quoted ? word.substr(1, word.size() - 2) : word);
+  return to_lower_ascii(is_quoted ? word.substr(1, word.size() - 2) : word);
 }
 
 std::size_t place_of_bracket(SqlWords words) {
@@ -78,15 +81,15 @@ std::size_t place_of_bracket(SqlWords words) {
 }
 
 /// Returns the tokens within the first bracket.
-std::vector<std::string_view> in_bracket(SqlWords words, bool escapes) {
+std::vector<std::string_view> tokens_in_first_bracket(SqlWords words, bool escapes) {
   const std::size_t at = place_of_bracket(words);
   if (at == words.size() || words[at].size() < 2) return {};
   return sql_words(words[at].substr(1, words[at].size() - 2), escapes);
 }
 
-KeyShape key_in(SqlWords words, std::string_view name, bool unique) {
-  KeyShape key{bare_name(name), {}, unique, as_written(words)};
-  const std::vector<std::string_view> inner = in_bracket(words, false);
+KeyShape parse_key_shape(SqlWords words, std::string_view name, bool unique) {
+  KeyShape key{bare_name(name), {}, unique, source_text_of(words)};
+  const std::vector<std::string_view> inner = tokens_in_first_bracket(words, false);
   for (const SqlWords column : split_words(inner, ",")) key.columns.push_back(bare_name(column.front()));
   return key;
 }
@@ -104,89 +107,89 @@ bool begins_clause(SqlWords words, std::size_t at, std::size_t open) {
                    "comment invisible ");
 }
 
-void take_clause(SqlWords clause, ColumnShape& column, TableShape& table) {
+void parse_column_clause(SqlWords clause, ColumnShape& column, TableShape& table) {
   if (is_one_of(clause, 0, " not ")) {
     column.not_null = true;
   } else if (is_one_of(clause, 0, " default ")) {
-    if (bare_name(clause.back()) != "null" && in_small_letters(clause.back()) != "(null)")
-      column.default_value = as_written(clause.subspan(1));
+    if (bare_name(clause.back()) != "null" && to_lower_ascii(clause.back()) != "(null)")
+      column.default_value = source_text_of(clause.subspan(1));
   } else if (is_one_of(clause, 0, " collate character ")) {
     column.collation = bare_name(clause.back());
   } else if (is_one_of(clause, 0, " on ")) {
-    column.on_update = as_written(clause);
+    column.on_update = source_text_of(clause);
   } else if (is_one_of(clause, 0, " primary auto_increment ")) {
     if (is_one_of(clause, 0, " primary ")) table.primary_key = {column.name};
     if (is_one_of(clause, clause.size() - 1, " auto_increment autoincrement ")) column.auto_increment = true;
   } else if (is_one_of(clause, 0, " generated ") && is_one_of(clause, clause.size() - 1, " identity ")) {
     column.auto_increment = true;
   } else if (!is_one_of(clause, 0, " null ")) {
-    column.rest += " " + as_written(clause);
+    column.rest += " " + source_text_of(clause);
     if (is_one_of(clause, 0, " unique ")) table.keys.push_back({{}, {column.name}, true, {}});
   }
 }
 
-void take_column(SqlWords words, TableShape& table) {
+void parse_column_definition(SqlWords words, TableShape& table) {
   ColumnShape column;
   column.name = bare_name(words.front());
-  column.text = as_written(words);
+  column.text = source_text_of(words);
   std::size_t open = 0;  // The position stays 0 while the type is being read.
   for (std::size_t at = 1; at <= words.size(); ++at) {
     if (at < words.size() && !begins_clause(words, at, open)) continue;
     if (open == 0)
-      column.type = in_small_letters(as_written(words.subspan(1, at - 1)));
+      column.type = to_lower_ascii(source_text_of(words.subspan(1, at - 1)));
     else
-      take_clause(words.subspan(open, at - open), column, table);
+      parse_column_clause(words.subspan(open, at - open), column, table);
     open = at;
   }
   table.columns.push_back(std::move(column));
 }
 
-void take_definition(SqlWords words, bool has_keys, TableShape& table) {
+void parse_table_element(SqlWords words, bool has_keys, TableShape& table) {
   const std::size_t first = is_one_of(words, 0, " constraint ") ? 2 : 0;
   const bool unique = is_one_of(words, 0, " unique ");
   const std::size_t name = unique ? 2 : 1;
   if (is_one_of(words, first, " primary ")) {
-    table.primary_key = key_in(words, {}, true).columns;
-    if (in_small_letters(words.back()).find("autoincrement") == std::string::npos) return;
+    table.primary_key = parse_key_shape(words, {}, true).columns;
+    if (to_lower_ascii(words.back()).find("autoincrement") == std::string::npos) return;
     for (ColumnShape& column : table.columns) column.auto_increment = table.primary_key == std::vector{column.name};
   } else if (has_keys && is_one_of(words, name - 1, " key ") && name < words.size()) {
-    table.keys.push_back(key_in(words, words[name], unique));
+    table.keys.push_back(parse_key_shape(words, words[name], unique));
   } else if (is_one_of(words, 0, " constraint unique check foreign ")) {
-    table.constraints.push_back(as_written(words));
-    if (is_one_of(words, first, " unique ")) table.keys.push_back(key_in(words, {}, true));
+    table.constraints.push_back(source_text_of(words));
+    if (is_one_of(words, first, " unique ")) table.keys.push_back(parse_key_shape(words, {}, true));
   } else {
-    take_column(words, table);
+    parse_column_definition(words, table);
   }
 }
 
-void take_statement(SqlWords words, bool escapes, TableShape& table) {
+void parse_schema_statement(SqlWords words, bool escapes, TableShape& table) {
   const std::size_t bracket = place_of_bracket(words);
   if (bracket < 3 || bracket == words.size()) return;
   const bool unique = is_one_of(words, 1, " unique ");
   if (is_one_of(words, 0, " alter ")) {
-    if (bare_name(words[2]) == table.name && bracket > 4) take_definition(words.subspan(4), true, table);
+    if (bare_name(words[2]) == table.name && bracket > 4) parse_table_element(words.subspan(4), true, table);
   } else if (bare_name(words[bracket - 1]) != table.name) {
     return;
   } else if (is_one_of(words, 1, " table ")) {
-    const std::vector<std::string_view> inner = in_bracket(words, escapes);
+    const std::vector<std::string_view> inner = tokens_in_first_bracket(words, escapes);
     // Only servers, which are the ones that escape, have keys within a table. Elsewhere `key` is a column's name.
-    for (const SqlWords definition : split_words(inner, ",")) take_definition(definition, escapes, table);
-    table.options = in_small_letters(as_written(words.subspan(bracket + 1)));
+    for (const SqlWords definition : split_words(inner, ",")) parse_table_element(definition, escapes, table);
+    table.options = to_lower_ascii(source_text_of(words.subspan(bracket + 1)));
   } else if (is_one_of(words, unique ? 2 : 1, " index ")) {
-    table.keys.push_back(key_in(words, words[bracket - 3], unique));
+    table.keys.push_back(parse_key_shape(words, words[bracket - 3], unique));
   }
 }
 
-TableShape shape_among(SqlWords words, const std::string& table, bool escapes) {
+TableShape table_shape_from_tokens(SqlWords words, const std::string& table, bool escapes) {
   TableShape shape;
   shape.name = table;
-  for (const SqlWords statement : split_words(words, ";")) take_statement(statement, escapes, shape);
+  for (const SqlWords statement : split_words(words, ";")) parse_schema_statement(statement, escapes, shape);
   return shape;
 }
 
 }  // namespace
 
-std::string in_small_letters(std::string_view text) {
+std::string to_lower_ascii(std::string_view text) {
   std::string small(text);
   for (char& c : small)
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
@@ -207,10 +210,10 @@ const KeyShape* TableShape::key(std::string_view wanted) const {
 
 TableShape shape_in(std::string_view script, const std::string& table, bool escapes) {
   const std::vector<std::string_view> words = sql_words(script, escapes);
-  TableShape shape = shape_among(words, table, escapes);
+  TableShape shape = table_shape_from_tokens(words, table, escapes);
   if (shape.columns.empty() || !shape.columns.front().text.starts_with("LIKE ")) return shape;
   // LIKE copies the columns of another table without their defaults.
-  std::vector<ColumnShape> columns = shape_among(words, shape.columns.front().type, escapes).columns;
+  std::vector<ColumnShape> columns = table_shape_from_tokens(words, shape.columns.front().type, escapes).columns;
   for (ColumnShape& column : columns) {
     column.default_value.clear();
     column.auto_increment = false;

@@ -46,6 +46,6 @@ struct TableShape {
 /// a backslash within quotes escapes the next character.
 [[nodiscard]] TableShape shape_in(std::string_view script, const std::string& table, bool escapes = false);
 
-[[nodiscard]] std::string in_small_letters(std::string_view text);
+[[nodiscard]] std::string to_lower_ascii(std::string_view text);
 
 }  // namespace waybill::backends

@@ -1,3 +1,6 @@
+// Keeps the ages of events right when the clock has been wrong, so that retention does not remove them too early.
+// WrongTimesLog records in a metadata entry which spans of time came from a wrong clock.
+
 #include "common/times/ages.hpp"
 
 #include <algorithm>
@@ -47,7 +50,9 @@ std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilt
 
 }  // namespace
 
-void WrongTimesLog::learn(std::optional<Timestamp> time) { known_ = std::max(known_, time.value_or(known_)); }
+void WrongTimesLog::learn(std::optional<Timestamp> time) {
+  latest_known_time_ = std::max(latest_known_time_, time.value_or(latest_known_time_));
+}
 
 void WrongTimesLog::edit(const std::function<void(std::vector<WrongTimes>&)>& change) {
   edit_note(store_, notes::kWrongTimes, [&](std::string& text) {
@@ -59,10 +64,10 @@ void WrongTimesLog::edit(const std::function<void(std::vector<WrongTimes>&)>& ch
 
 void WrongTimesLog::note(Timestamp now) {
   const Timestamp soon = now + kHarmlessClockStep;
-  if (soon >= known_ && soon < noted_until_) return learn(now);
+  if (soon >= latest_known_time_ && soon < noted_until_) return learn(now);
   Timestamp noted_until = Timestamp::max();
   const auto cover_now = [&](std::vector<WrongTimes>& all) {
-    for (const Timestamp known : {kEarliestSetClock, std::max(known_, kEarliestSetClock)})
+    for (const Timestamp known : {kEarliestSetClock, std::max(latest_known_time_, kEarliestSetClock)})
       if (soon < known && std::none_of(all.begin(), all.end(), [&](auto& one) { return one.known == known; }))
         all.push_back({now, now, known});
     if (all.size() > kMostWrongTimes) all.erase(all.begin());
@@ -80,13 +85,13 @@ void WrongTimesLog::note(Timestamp now) {
     if (error.code() == ErrorCode::full || error.code() == ErrorCode::denied) return;
     throw;
   }
-  known_ = now;  // The note keeps the later time.
+  latest_known_time_ = now;  // The note keeps the later time.
   noted_until_ = noted_until;
 }
 
 std::vector<WrongTimes> WrongTimesLog::past(Timestamp now) {
   std::vector<WrongTimes> all = wrong_times_in(store_.note(notes::kWrongTimes).value_or(""));
-  std::erase_if(all, [&](const WrongTimes& one) { return one.known > start_at(now); });
+  std::erase_if(all, [&](const WrongTimes& one) { return one.known > age_start_time(now); });
   std::sort(all.begin(), all.end(), [](const WrongTimes& a, const WrongTimes& b) { return a.from < b.from; });
   std::vector<WrongTimes> apart;
   for (const WrongTimes& one : all) {
@@ -102,9 +107,9 @@ void WrongTimesLog::start_ages(Timestamp now, const Redate& redate) {
   const std::vector<WrongTimes> over = past(now);
   if (over.empty()) return;
   note(now);  // This clock may be behind, too.
-  for (const WrongTimes& one : over) redate(one, start_at(now));
+  for (const WrongTimes& one : over) redate(one, age_start_time(now));
   edit([&](std::vector<WrongTimes>& all) {
-    std::erase_if(all, [&](const WrongTimes& one) { return one.known <= start_at(now); });
+    std::erase_if(all, [&](const WrongTimes& one) { return one.known <= age_start_time(now); });
   });
 }
 

@@ -42,13 +42,13 @@ class WrongTimesLog {
   /// Redates the events of those ranges. Their real age is unknown, so they begin to age now.
   void start_ages(Timestamp now, const Redate& redate);
   /// Returns the time that start_ages() assigns. It is slightly before `now`, so that "older than 0s" matches all.
-  [[nodiscard]] static Timestamp start_at(Timestamp now) { return now - std::chrono::seconds{1}; }
+  [[nodiscard]] static Timestamp age_start_time(Timestamp now) { return now - std::chrono::seconds{1}; }
 
  private:
   void edit(const std::function<void(std::vector<WrongTimes>&)>& change);
 
   IEventQueries& store_;
-  Timestamp known_{};
+  Timestamp latest_known_time_{};
   Timestamp noted_until_{Timestamp::min()};  ///< A clock that runs forward needs no new note before this.
 };
 

@@ -1,3 +1,6 @@
+// Implements ClockWatch, which restarts stored leases and retry times (both called "waits") when the clock is set. A
+// wait is stored as the time at which it ends, so a step of the clock would otherwise stretch it or cut it short.
+
 #include "common/times/clock_watch.hpp"
 
 #include <algorithm>
@@ -10,13 +13,13 @@ namespace waybill::backends {
 namespace {
 
 /// Returns the length of a wait that began in the future, or nullopt. An untrustworthy time of change is ignored.
-std::optional<Duration> believed_length(WaitRows& rows, StoredWait row, Timestamp now) {
+std::optional<Duration> trusted_wait_length(WaitRows& rows, StoredWait row, Timestamp now) {
   if (!length_if_ahead(row.wait, now)) return std::nullopt;
-  if (!rows.believes(row, now)) row.wait.changed.reset();
+  if (!rows.trusts_change_time(row, now)) row.wait.changed.reset();
   return length_if_ahead(row.wait, now);
 }
 
-StoredWait restart_of(StoredWait row, Timestamp now, Duration length) {
+StoredWait restarted_wait(StoredWait row, Timestamp now, Duration length) {
   row.wait.end = now + length;
   row.wait.changed = now;
   // An event in progress keeps its claim time, which is its position in the order of publication.
@@ -30,13 +33,13 @@ std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page
   const Timestamp now = rows.now();  // Others may have written since the check began.
   std::vector<StoredWait> restarts;
   for (const StoredWait& row : page)
-    if (const auto length = believed_length(rows, row, now)) restarts.push_back(restart_of(row, now, *length));
+    if (const auto length = trusted_wait_length(rows, row, now)) restarts.push_back(restarted_wait(row, now, *length));
   return restarts.empty() ? 0 : rows.restart(restarts);
 }
 
 /// Passes the waits from `place` on to `use`, as many as one check may read. Returns true at the end of them.
 template <class Use>
-bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitPlace& place, Use use) {
+bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitIndexPosition& place, Use use) {
   const std::size_t most = rows.is_indexed(status) ? ClockWatch::kPage : ClockWatch::kMostPerLook;
   for (std::size_t read = 0; read < ClockWatch::kMostPerLook; read += most) {
     const std::vector<StoredWait> waits = rows.read(status, after, place, most);
@@ -55,18 +58,18 @@ ClockWatch::ClockWatch(const IClock* clock, LogSink log)
 
 std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit) {
   // The leases are read before the clock, so that a step that ended them is seen.
-  std::vector<ExpiredLease> leases = rows.run_out(limit);
+  std::vector<ExpiredLease> leases = rows.list_expired_leases(limit);
   const Timestamp now = rows.now();
-  const ClockReading clock = steps_.read(now, real_time_ ? std::optional(steady_time()) : std::nullopt);
+  const ClockReading clock = clock_step_detector_.read(now, real_time_ ? std::optional(steady_time()) : std::nullopt);
   // Two passes are needed: the caller may hold outcomes from before the step, and settle them after this check.
   if (clock.has_stepped_back())
-    for (Round& round : rounds_) round = {round.status, {}, 2};
+    for (StatusScan& round : status_scans_) round = {round.status, {}, 2};
   try {
-    if (clock.has_stepped_forward() && keep_leases(rows, clock)) leases = rows.run_out(limit);
-    steps_.accept();
+    if (clock.has_stepped_forward() && keep_leases(rows, clock)) leases = rows.list_expired_leases(limit);
+    clock_step_detector_.accept();
     // While many leases are being recovered, checks follow each other closely, and each sample could read all of them.
     const bool is_full = leases.size() == limit;
-    const bool recovers_many = std::exchange(was_full_, is_full) && is_full && real_time_;
+    const bool recovers_many = std::exchange(reached_expired_limit_, is_full) && is_full && real_time_;
     restart_waits(rows, now, !recovers_many);
   } catch (const StorageError& error) {
     // Delivery frees space, so it must go on. The next check tries again.
@@ -78,14 +81,14 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
 // A step forward would end all leases while their owners are still delivering.
 bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
   bool any = false;
-  WaitPlace place;
+  WaitIndexPosition place;
   (void)each_page_of_waits(rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
     any = true;  // The step counts even if another worker has extended the leases already.
     std::vector<StoredWait> restarts;
     for (const StoredWait& row : page) {
       const std::optional<Lease> lease = Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
-      if (lease && lease->until > row.wait.end && lease->until < WaitPlace{}.end)
-        restarts.push_back(restart_of(row, lease->since, lease->until - lease->since));
+      if (lease && lease->until > row.wait.end && lease->until < WaitIndexPosition{}.end)
+        restarts.push_back(restarted_wait(row, lease->since, lease->until - lease->since));
     }
     if (!restarts.empty()) (void)rows.restart(restarts);
   });
@@ -94,43 +97,43 @@ bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
 
 void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool checks_samples) {
   std::size_t restarted = 0;
-  for (Round& round : rounds_)
+  for (StatusScan& round : status_scans_)
     if (checks_samples && round.passes == 0) restarted += check_sample(rows, round, now);
   // One wait from the future suggests that there are more, so all of them are read.
-  for (Round& round : rounds_)
+  for (StatusScan& round : status_scans_)
     if (restarted > 0 && round.passes == 0) round = {round.status, {}, 1};
-  for (Round& round : rounds_)
+  for (StatusScan& round : status_scans_)
     if (round.passes > 0) restarted += check_all(rows, round, now);
   if (restarted > 0 && log_)
     log_(LogLevel::warning, "the clock was set back: the lease or retry time of " + std::to_string(restarted) +
                                 (restarted == 1 ? " event" : " events") + " began in the future, and begins again now");
 }
 
-std::size_t ClockWatch::check_all(WaitRows& rows, Round& round, Timestamp now) {
+std::size_t ClockWatch::check_all(WaitRows& rows, StatusScan& round, Timestamp now) {
   std::size_t restarted = 0;
   const auto use = [&](std::span<const StoredWait> page) { restarted += restart_those_ahead(rows, page, now); };
   if (each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
   return restarted;
 }
 
-std::size_t ClockWatch::check_sample(WaitRows& rows, Round& round, Timestamp now) {
-  const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kFew);
+std::size_t ClockWatch::check_sample(WaitRows& rows, StatusScan& round, Timestamp now) {
+  const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kSampleRows);
   const std::size_t restarted = restart_those_ahead(rows, farthest, now);
-  if (restarted > 0 || farthest.size() < kFew) return restarted;
-  const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.place, kFew);
-  round.place = (in_turn.size() < kFew ? farthest : in_turn).back().place;
+  if (restarted > 0 || farthest.size() < kSampleRows) return restarted;
+  const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.place, kSampleRows);
+  round.place = (in_turn.size() < kSampleRows ? farthest : in_turn).back().place;
   return restart_those_ahead(rows, in_turn, now);
 }
 
 std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
   std::size_t count = 0;
   for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {
-    WaitPlace place;
+    WaitIndexPosition place;
     (void)each_page_of_waits(rows, status, rows.now(), place, [&](std::span<const StoredWait> page) {
       const Timestamp now = rows.now();
       for (const StoredWait& row : page)
         if ((status == Status::in_progress && !lifted && is_ahead(row.wait.claimed, now)) ||
-            believed_length(rows, row, now))
+            trusted_wait_length(rows, row, now))
           ++count;
     });
   }

@@ -18,14 +18,14 @@
 namespace waybill::backends {
 
 /// The position of a row in the index of its status. The default position is after all rows.
-struct WaitPlace {
+struct WaitIndexPosition {
   Timestamp end{std::chrono::sys_days{std::chrono::year{9999} / 12 / 31}};
   std::int64_t tries{0};  ///< The `retry_count`, if the index includes it.
   std::int64_t id{0};
 };
 
 struct StoredWait {
-  WaitPlace place;
+  WaitIndexPosition place;
   Wait wait;
 };
 
@@ -36,15 +36,16 @@ class WaitRows {
   /// Must not be cached: compared with a time from before a step forward, every new lease would lie in the future.
   virtual Timestamp now() = 0;
   /// Returns up to `most` waits that end after `after` and come before `below`, the latest first.
-  virtual std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) = 0;
+  virtual std::vector<StoredWait> read(Status status, Timestamp after, const WaitIndexPosition& below,
+                                       std::size_t most) = 0;
   /// Returns false if no index covers the end times of this status, so that any read scans all its rows.
   [[nodiscard]] virtual bool is_indexed(Status /*status*/) const { return true; }
   /// Returns false if another program may have written `changed` in its local time.
-  virtual bool believes(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
+  virtual bool trusts_change_time(const StoredWait& /*row*/, Timestamp /*now*/) { return true; }
   /// Writes the times of each `wait` if the row still has its status and its `place`. Returns the number of such rows.
   virtual std::size_t restart(std::span<const StoredWait> restarts) = 0;
   /// Returns the expired leases, as IDeliveryStore::expired() does.
-  virtual std::vector<ExpiredLease> run_out(std::size_t limit) = 0;
+  virtual std::vector<ExpiredLease> list_expired_leases(std::size_t limit) = 0;
 };
 
 /// Detects steps of the clock for one repository. Thread-confined.
@@ -53,7 +54,7 @@ class WaitRows {
 /// the future. Other checks read the latest few and a rotating sample, to catch steps that this process missed.
 class ClockWatch {
  public:
-  static constexpr std::size_t kFew = 16;             ///< The rows of one read while no step is suspected.
+  static constexpr std::size_t kSampleRows = 16;      ///< The rows of one read while no step is suspected.
   static constexpr std::size_t kPage = 200;           ///< The rows of any other read, and of one transaction.
   static constexpr std::size_t kMostPerLook = 20000;  ///< Per status and check, so that delivery goes on meanwhile.
 
@@ -67,22 +68,22 @@ class ClockWatch {
 
  private:
   /// The progress of the scans through the waits of one status.
-  struct Round {
+  struct StatusScan {
     Status status;
-    WaitPlace place{};
+    WaitIndexPosition place{};
     int passes{1};  ///< How many scans of all waits are still to be done.
   };
 
   static bool keep_leases(WaitRows& rows, const ClockReading& clock);
   void restart_waits(WaitRows& rows, Timestamp now, bool checks_samples);
-  static std::size_t check_all(WaitRows& rows, Round& round, Timestamp now);
-  static std::size_t check_sample(WaitRows& rows, Round& round, Timestamp now);
+  static std::size_t check_all(WaitRows& rows, StatusScan& round, Timestamp now);
+  static std::size_t check_sample(WaitRows& rows, StatusScan& round, Timestamp now);
 
   bool real_time_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;
-  std::array<Round, 3> rounds_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
-  StepDetector steps_;
-  bool was_full_{false};  ///< The last check found as many expired leases as its limit allowed.
+  std::array<StatusScan, 3> status_scans_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
+  StepDetector clock_step_detector_;
+  bool reached_expired_limit_{false};  ///< The last check found as many expired leases as its limit allowed.
 };
 
 }  // namespace waybill::backends

@@ -1,3 +1,6 @@
+// Builds the SQL that reads and writes the time columns of an application's existing table, in the format, unit and
+// time zone that those columns use.
+
 #include "common/times/column_times.hpp"
 
 #include <strings.h>
@@ -59,7 +62,7 @@ ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const 
     if (const Column* one = facts.column(theirs); is_time(ours) && one != nullptr) columns_.emplace(ours, *one);
 }
 
-std::vector<const TableFacts::Column*> ColumnTimes::alike(std::string_view name) const {
+std::vector<const TableFacts::Column*> ColumnTimes::columns_in_same_format(std::string_view name) const {
   const Column& first = column(name);
   std::vector<const Column*> all{&first};
   for (const auto& [ours, other] : columns_)
@@ -114,7 +117,7 @@ ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& m
 
 bool ServerColumnTimes::is_zoneless(const Column& column) const { return is_of_type(column, types_.zoneless); }
 
-std::string ServerColumnTimes::by_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
+std::string ServerColumnTimes::sql_by_time_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
   return "CASE WHEN " + count + " < 100000000000 THEN " + in_unit[0] + " WHEN " + count + " < 100000000000000 THEN " +
          in_unit[1] + " WHEN " + count + " < 253402300800000000 THEN " + in_unit[2] + " ELSE " + in_unit[3] + " END";
 }
@@ -122,7 +125,7 @@ std::string ServerColumnTimes::by_unit(const std::string& count, const std::arra
 // MySQL does not let a statement read the table that it changes, so the samples were taken at the opening.
 std::string ServerColumnTimes::sample_of(std::string_view name, bool in_row) const {
   std::string sample = "COALESCE(";
-  for (const Column* one : alike(name)) {
+  for (const Column* one : columns_in_same_format(name)) {
     if (in_row) sample += "NULLIF(GREATEST(" + dialect_.in_row(*one) + ", 0), 0), ";
     if (const std::int64_t known = samples_.at(one->name); known > 0) sample += std::to_string(known) + ", ";
   }

@@ -63,7 +63,7 @@ class ColumnTimes {
   [[nodiscard]] bool has(std::string_view name) const { return columns_.contains(name); }
   [[nodiscard]] const Column& column(std::string_view name) const { return columns_.find(name)->second; }
   /// Returns the column, followed by the others that are probably written in the same format.
-  [[nodiscard]] std::vector<const Column*> alike(std::string_view name) const;
+  [[nodiscard]] std::vector<const Column*> columns_in_same_format(std::string_view name) const;
   [[nodiscard]] bool needs_zone() const;
 
   const Dialect& dialect_;
@@ -99,7 +99,8 @@ class ServerColumnTimes : public ColumnTimes {
   [[nodiscard]] bool is_zoneless(const Column& column) const final;
   /// Returns SQL that picks an expression by the magnitude of `count`: seconds, milli-, micro- or nanoseconds. A
   /// boundary is 1973 in one unit and the year 5138 in the unit before; microseconds end with the year 9999.
-  [[nodiscard]] static std::string by_unit(const std::string& count, const std::array<std::string, 4>& in_unit);
+  [[nodiscard]] static std::string sql_by_time_unit(const std::string& count,
+                                                    const std::array<std::string, 4>& in_unit);
   /// Returns SQL for a count that has the unit of a BIGINT column. It looks at the row `t` only if `in_row` is set.
   [[nodiscard]] std::string sample_of(std::string_view name, bool in_row) const;
 

@@ -1,3 +1,6 @@
+// Corrects the times of an SQL store's finished events that were written while the clock was wrong, so that retention
+// sees their true age. WrongTimesLog (ages.hpp) knows which times those are.
+
 #include "common/times/stored_ages.hpp"
 
 #include <algorithm>
@@ -56,9 +59,9 @@ std::size_t count_finished(Table& table, Removal removal, Timestamp before, std:
 }
 
 void StoredAges::before_claim(const char* doing) {
-  if (knows_newest_) return;
+  if (has_read_newest_time_) return;
   log_.learn(store_.guarded(doing, [&] { return latest_change_of(store_.table()); }));
-  knows_newest_ = true;
+  has_read_newest_time_ = true;
 }
 
 void StoredAges::before_settling(const char* doing, std::span<const Settlement> settlements) {
@@ -66,10 +69,10 @@ void StoredAges::before_settling(const char* doing, std::span<const Settlement> 
   const auto finishes = [](const Settlement& one) { return one.command == Command::succeed || one.cancel_if_dead; };
   if (std::none_of(settlements.begin(), settlements.end(), finishes)) return;
   // All the newest events may have been written under the wrong clock.
-  if (!knows_delivered_)
+  if (!has_read_delivered_time_)
     log_.learn(
         store_.guarded(doing, [&] { return latest_change_up_to(store_.table(), settlements.front().token.id); }));
-  knows_delivered_ = true;
+  has_read_delivered_time_ = true;
   log_.note(repository_.now());
 }
 
@@ -91,7 +94,7 @@ void StoredAges::start_ages() {
 
 std::size_t StoredAges::count_due(Removal removal, Timestamp before, std::size_t most) {
   const Timestamp now = repository_.now();
-  const bool spares = most != 0 && before <= WrongTimesLog::start_at(now);
+  const bool spares = most != 0 && before <= WrongTimesLog::age_start_time(now);
   const std::vector<WrongTimes> spared = spares ? log_.past(now) : std::vector<WrongTimes>{};
   return store_.read(removal == Removal::purge ? "purge" : "archive", [&] {
     const auto until = [&](Timestamp time) {

@@ -35,8 +35,8 @@ class StoredAges {
   OpenStore& store_;
   IEventRepository& repository_;
   WrongTimesLog log_;
-  bool knows_newest_{false};
-  bool knows_delivered_{false};
+  bool has_read_newest_time_{false};
+  bool has_read_delivered_time_{false};
 };
 
 }  // namespace waybill::backends

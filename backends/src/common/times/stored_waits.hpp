@@ -11,7 +11,7 @@ class StoredWaits : public WaitRows {
  public:
   explicit StoredWaits(OpenStore& store) : open_(store) {}
 
-  std::vector<StoredWait> read(Status status, Timestamp after, const WaitPlace& below, std::size_t most) final {
+  std::vector<StoredWait> read(Status status, Timestamp after, const WaitIndexPosition& below, std::size_t most) final {
     return open_.guarded("read waits", [&] {
       Statement& query = add_place(statement(open_.rows().text("waits"), status).add(after), below);
       return rows_of(query.add(most), [&](const Statement& row) {
@@ -50,7 +50,7 @@ class StoredWaits : public WaitRows {
   /// Prepares the query `waits` or `restart_wait` for the events of that status.
   virtual Statement& statement(std::string_view text, Status status) = 0;
   /// Adds the parameters that tell the query `waits` where to continue.
-  virtual Statement& add_place(Statement& query, const WaitPlace& below) = 0;
+  virtual Statement& add_place(Statement& query, const WaitIndexPosition& below) = 0;
 
   OpenStore& open_;
 };

@@ -1,3 +1,6 @@
+// Implements TimeZone, which converts between UTC and local time. A zone is a fixed offset, or is read from the
+// system's zone file (TZif), including the TZ rule for future years at the file's end.
+
 #include "common/times/time_zone.hpp"
 
 #include <algorithm>
@@ -15,7 +18,9 @@ using Changes = std::vector<TimeZone::Change>;
 constexpr int kLastYearOfRules = 2100;
 constexpr std::size_t kZoneHeaderBytes = 44;
 
-bool is_moved(Timestamp time) { return time >= TimeZone::kFirstMoved && time < TimeZone::kEndOfMoved; }
+bool is_in_convertible_range(Timestamp time) {
+  return time >= TimeZone::kFirstConvertibleTime && time < TimeZone::kEndOfConvertibleTimes;
+}
 
 /// Accepts a space in place of `+`, which is how form encoding delivers it.
 std::optional<Duration> offset_named(std::string_view text) {
@@ -64,7 +69,7 @@ struct ZoneHistory {
 };
 
 /// Parses `[+-]h[:mm[:ss]]` in a TZ string.
-std::optional<Duration> rule_time(TextCursor& text) {
+std::optional<Duration> parse_tz_rule_time(TextCursor& text) {
   const bool negative = text.skip("-");
   text.skip("+");
   const std::optional<int> hours = text.number(1, 3);
@@ -76,7 +81,7 @@ std::optional<Duration> rule_time(TextCursor& text) {
 }
 
 /// Returns the local time that `,Mmonth.week.day[/time]` means in that year. Week 5 is the last one.
-std::optional<Timestamp> rule_moment(TextCursor& text, int year) {
+std::optional<Timestamp> parse_tz_rule_date(TextCursor& text, int year) {
   using namespace std::chrono;
   const auto part = [&](const char* mark) { return text.skip(mark) ? text.number(1, 2) : std::nullopt; };
   const std::optional<int> in_month = part(",M");
@@ -87,7 +92,7 @@ std::optional<Timestamp> rule_moment(TextCursor& text, int year) {
   const weekday which{static_cast<unsigned>(*on_day)};
   const sys_days date =
       *week == 5 ? sys_days{when / which[last]} : sys_days{when / which[static_cast<unsigned>(*week)]};
-  return date + (text.skip("/") ? rule_time(text) : std::nullopt).value_or(hours{2});
+  return date + (text.skip("/") ? parse_tz_rule_time(text) : std::nullopt).value_or(hours{2});
 }
 
 /// A file lists changes up to some year, and ends with the rule for all later ones: `CET-1CEST,M3.5.0,M10.5.0/3`.
@@ -95,13 +100,13 @@ void follow_rule(std::string_view rule, Timestamp listed_until, ZoneHistory& his
   TextCursor text(rule);
   const auto skip_name = [&] { text.skip("<") ? text.skip_past('>') : void(text.letters()); };
   skip_name();
-  const Duration winter = -rule_time(text).value_or(Duration{0});
+  const Duration winter = -parse_tz_rule_time(text).value_or(Duration{0});
   skip_name();
-  const Duration summer = -rule_time(text).value_or(-winter - std::chrono::hours{1});
+  const Duration summer = -parse_tz_rule_time(text).value_or(-winter - std::chrono::hours{1});
   for (int year = 1970; year <= kLastYearOfRules; ++year) {
     TextCursor days = text;
-    const std::optional<Timestamp> begins = rule_moment(days, year);
-    const std::optional<Timestamp> ends = rule_moment(days, year);
+    const std::optional<Timestamp> begins = parse_tz_rule_date(days, year);
+    const std::optional<Timestamp> ends = parse_tz_rule_date(days, year);
     if (!begins || !ends) return;
     std::pair earlier{*begins - winter, summer};
     std::pair later{*ends - summer, winter};
@@ -157,16 +162,18 @@ std::shared_ptr<const TimeZone> TimeZone::named(std::string_view text) {
 
 Duration TimeZone::offset_at(Timestamp time) const {
   const auto next = std::partition_point(changes_.begin(), changes_.end(), [&](auto& one) { return one.at <= time; });
-  return next == changes_.begin() ? first_ : std::prev(next)->after;
+  return next == changes_.begin() ? initial_offset_ : std::prev(next)->after;
 }
 
-Timestamp TimeZone::to_local(Timestamp time) const { return is_moved(time) ? time + offset_at(time) : time; }
+Timestamp TimeZone::to_local(Timestamp time) const {
+  return is_in_convertible_range(time) ? time + offset_at(time) : time;
+}
 
 Timestamp TimeZone::to_utc(Timestamp local) const {
-  if (!is_moved(local)) return local;
+  if (!is_in_convertible_range(local)) return local;
   const auto next =
       std::partition_point(changes_.begin(), changes_.end(), [&](auto& one) { return one.at + one.after <= local; });
-  return local - (next == changes_.begin() ? first_ : std::prev(next)->after);
+  return local - (next == changes_.begin() ? initial_offset_ : std::prev(next)->after);
 }
 
 Timestamp TimeZone::to_steady(Timestamp time) const {

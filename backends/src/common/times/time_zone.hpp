@@ -20,8 +20,8 @@ class TimeZone {
     Duration before;
     Duration after;
   };
-  static constexpr Timestamp kFirstMoved{std::chrono::sys_days{std::chrono::year{2} / 1 / 1}};
-  static constexpr Timestamp kEndOfMoved{std::chrono::sys_days{std::chrono::year{9999} / 1 / 1}};
+  static constexpr Timestamp kFirstConvertibleTime{std::chrono::sys_days{std::chrono::year{2} / 1 / 1}};
+  static constexpr Timestamp kEndOfConvertibleTimes{std::chrono::sys_days{std::chrono::year{9999} / 1 / 1}};
 
   /// Accepts `UTC`, an offset (`+08:00`, `+0530`, `GMT+8`) or the name of a zone file. Otherwise returns nullptr.
   [[nodiscard]] static std::shared_ptr<const TimeZone> find(std::string_view text);
@@ -29,12 +29,12 @@ class TimeZone {
   [[nodiscard]] static std::shared_ptr<const TimeZone> named(std::string_view text);
 
   TimeZone(std::string name, Duration first, std::vector<Change> changes)
-      : name_(std::move(name)), first_(first), changes_(std::move(changes)) {}
+      : name_(std::move(name)), initial_offset_(first), changes_(std::move(changes)) {}
 
   /// An offset is always spelled like `+08:00`.
   [[nodiscard]] const std::string& name() const noexcept { return name_; }
   [[nodiscard]] const std::vector<Change>& changes() const noexcept { return changes_; }
-  [[nodiscard]] bool is_utc() const noexcept { return changes_.empty() && first_ == Duration{0}; }
+  [[nodiscard]] bool is_utc() const noexcept { return changes_.empty() && initial_offset_ == Duration{0}; }
   [[nodiscard]] Duration offset_at(Timestamp time) const;
 
   [[nodiscard]] Timestamp to_local(Timestamp time) const;
@@ -48,7 +48,7 @@ class TimeZone {
 
  private:
   std::string name_;
-  Duration first_;
+  Duration initial_offset_;
   std::vector<Change> changes_;
 };
 

@@ -1,3 +1,6 @@
+// Implements ZoneWatch, which detects an application that writes its events' times in another time zone than the one in
+// which Waybill reads them. It samples the newest events, and measures by how much their times are off (the "shift").
+
 #include "common/times/zone_watch.hpp"
 
 #include <algorithm>
@@ -48,9 +51,9 @@ Timestamp known_to_exist_at(const Event& event, Timestamp now) {
 
 /// Returns how far create_time is ahead of known_to_exist_at(): the writer's shift, less the time that the event
 /// waited.
-Duration lead_of(const Event& event, Timestamp now) {
-  return std::clamp(event.create_time, Timestamp{}, TimeZone::kEndOfMoved) -
-         std::clamp(known_to_exist_at(event, now), Timestamp{}, TimeZone::kEndOfMoved);
+Duration create_time_lead(const Event& event, Timestamp now) {
+  return std::clamp(event.create_time, Timestamp{}, TimeZone::kEndOfConvertibleTimes) -
+         std::clamp(known_to_exist_at(event, now), Timestamp{}, TimeZone::kEndOfConvertibleTimes);
 }
 
 bool fits_shift(Duration lead, Duration shift) { return lead <= shift + kWritersSkew && lead >= shift - kPromptly; }
@@ -63,7 +66,7 @@ bool had_no_wait(const Event& event, Timestamp now) {
 
 /// Returns the westward shift that explains the event's times, assuming that it was seen promptly.
 std::optional<Duration> western_shift(const Event& event, Timestamp now, Duration assumed) {
-  const Duration lead = lead_of(event, now);
+  const Duration lead = create_time_lead(event, now);
   const std::optional<Duration> zone = zone_from(assumed + lead - kWritersSkew);
   if (!zone || *zone >= assumed || !fits_shift(lead, *zone - assumed) || !had_no_wait(event, now)) return std::nullopt;
   return *zone - assumed;
@@ -86,7 +89,7 @@ std::optional<Duration> steady_western_shift(std::span<const Event> events, Time
 bool shows_western_shift(std::span<const Event> events, Timestamp now, Duration shift) {
   for (std::size_t at = 0; at < events.size(); ++at) {
     const Event& event = events[at];
-    if (!fits_shift(lead_of(event, now), shift) || !had_no_wait(event, now)) continue;
+    if (!fits_shift(create_time_lead(event, now), shift) || !had_no_wait(event, now)) continue;
     const auto is_later = [&](const Event& earlier) {
       return earlier.create_time > event.create_time + kLeastZoneShift;
     };
@@ -118,8 +121,8 @@ ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes&
       real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr),
       log_(std::move(log)) {}
 
-ZoneWatch::Sample ZoneWatch::take_sample() {
-  Sample sample;
+ZoneWatch::NewestEventsSample ZoneWatch::take_sample() {
+  NewestEventsSample sample;
   sample.newest =
       repository_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
   sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
@@ -128,7 +131,8 @@ ZoneWatch::Sample ZoneWatch::take_sample() {
   return sample;
 }
 
-std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::optional<Timestamp> waiting) {
+std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_in(const NewestEventsSample& sample,
+                                                              std::optional<Timestamp> waiting) {
   const std::vector<Event>& events = sample.newest;
   const Timestamp now = sample.now;
   const StoreTimes::Offsets& offsets = sample.offsets;
@@ -138,42 +142,43 @@ std::optional<ZoneWatch::Shift> ZoneWatch::shift_in(const Sample& sample, std::o
   const auto note = [&](Duration lead) { ahead = lead <= kMostZoneShift ? std::max(ahead, lead) : ahead; };
   if (waiting > now) note(*waiting - now);
   for (const Event& event : events)
-    if (event.create_time > now && !(sample.counts_only && is_final(event.publish_status))) note(lead_of(event, now));
+    if (event.create_time > now && !(sample.counts_only && is_final(event.publish_status)))
+      note(create_time_lead(event, now));
   if (ahead > kLeastZoneShift) {
     const bool by_server = ahead <= to_server + kWritersSkew;
     const std::optional<Duration> zone = by_server ? offsets.server : zone_from(offsets.assumed + ahead - kWritersSkew);
-    return Shift{zone ? *zone - offsets.assumed : ahead, zone};
+    return WriterTimeShift{zone ? *zone - offsets.assumed : ahead, zone};
   }
-  if (ahead > kReportedAgeError) return Shift{ahead, std::nullopt};
+  if (ahead > kReportedAgeError) return WriterTimeShift{ahead, std::nullopt};
   if (sample.counts_only) return std::nullopt;
   if (const std::optional<Duration> shift = steady_western_shift(events, now, offsets.assumed))
-    return Shift{*shift, offsets.assumed + *shift};
+    return WriterTimeShift{*shift, offsets.assumed + *shift};
   if (offsets.told) return std::nullopt;  // The checks below are only hints, which a configured zone outweighs.
   for (const Duration shift : {to_server, -offsets.assumed}) {
     if (shift < -kLeastZoneShift && shows_western_shift(events, now, shift))
-      return Shift{shift, offsets.assumed + shift};
+      return WriterTimeShift{shift, offsets.assumed + shift};
     const auto shows_shift = [&](const Event& event) { return is_due_after_shift(event, shift); };
     if (std::chrono::abs(shift) > kLeastZoneShift && std::any_of(events.begin(), events.end(), shows_shift))
-      return Shift{shift, offsets.assumed + shift, true};
+      return WriterTimeShift{shift, offsets.assumed + shift, true};
   }
   return std::nullopt;
 }
 
 // An event that was not there at the last patrol has been written since, whatever its create_time says.
-std::optional<ZoneWatch::Shift> ZoneWatch::shift_of_arrivals(const Sample& sample) const {
-  if (!patrolled_) return std::nullopt;
+std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_of_arrivals(const NewestEventsSample& sample) const {
+  if (!last_check_time_) return std::nullopt;
   std::optional<Duration> common;
   for (const Event& event : sample.newest) {
-    if (std::find(seen_.begin(), seen_.end(), event.id) != seen_.end()) break;
+    if (std::find(checked_event_ids_.begin(), checked_event_ids_.end(), event.id) != checked_event_ids_.end()) break;
     const std::optional<Duration> shift = western_shift(event, sample.now, sample.offsets.assumed);
-    if (!shift || shift != common.value_or(*shift) || event.create_time - *shift < *patrolled_ - kPatrolEvery)
+    if (!shift || shift != common.value_or(*shift) || event.create_time - *shift < *last_check_time_ - kPatrolEvery)
       return std::nullopt;
     common = shift;
   }
-  return common ? std::optional(Shift{*common, sample.offsets.assumed + *common}) : std::nullopt;
+  return common ? std::optional(WriterTimeShift{*common, sample.offsets.assumed + *common}) : std::nullopt;
 }
 
-Finding ZoneWatch::finding_of(const Shift& shift, const Sample& sample) {
+Finding ZoneWatch::finding_of(const WriterTimeShift& shift, const NewestEventsSample& sample) {
   const StoreTimes::Offsets& offsets = sample.offsets;
   const std::string size = in_hours_and_minutes(shift.size);
   if (!shift.zone || sample.counts_only)
@@ -192,7 +197,7 @@ Finding ZoneWatch::finding_of(const Shift& shift, const Sample& sample) {
               zone + ", or the zone's name if it has daylight saving time"};
 }
 
-bool ZoneWatch::is_first_report(const Shift& shift) const {
+bool ZoneWatch::is_first_report(const WriterTimeShift& shift) const {
   static std::mutex mutex;
   static auto& told = *new std::set<std::pair<std::string, std::optional<Duration>>>;
   const std::lock_guard lock(mutex);
@@ -204,7 +209,7 @@ std::vector<Finding> ZoneWatch::findings() {
   if (!real_time_) return findings;
   std::vector<Event> first = repository_.sample_backlog(kNewestLookedAt);
   std::erase_if(first, [](const Event& event) { return event.publish_status != Status::pending; });
-  const Sample sample = take_sample();
+  const NewestEventsSample sample = take_sample();
   if (const auto shift = shift_in(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
     (void)is_first_report(*shift);
     findings.push_back(finding_of(*shift, sample));
@@ -212,18 +217,18 @@ std::vector<Finding> ZoneWatch::findings() {
   return findings;
 }
 
-void ZoneWatch::patrol() {
-  if (!real_time_ || times_.counts_only() || std::chrono::steady_clock::now() < next_patrol_) return;
-  next_patrol_ = std::chrono::steady_clock::now() + kPatrolEvery;
+void ZoneWatch::check_new_events() {
+  if (!real_time_ || times_.counts_only() || std::chrono::steady_clock::now() < next_check_time_) return;
+  next_check_time_ = std::chrono::steady_clock::now() + kPatrolEvery;
   // A relay may have only the privileges to deliver.
   tolerating({ErrorCode::denied}, [&] {
     times_.follow_zone();
     if (!log_) return;
-    const Sample sample = take_sample();
-    std::optional<Shift> shift = shift_in(sample, std::nullopt);
+    const NewestEventsSample sample = take_sample();
+    std::optional<WriterTimeShift> shift = shift_in(sample, std::nullopt);
     if (!shift) shift = shift_of_arrivals(sample);
-    patrolled_ = sample.now;
-    seen_ = ids_of(sample.newest);
+    last_check_time_ = sample.now;
+    checked_event_ids_ = ids_of(sample.newest);
     if (!shift || !is_first_report(*shift)) return;
     const Finding finding = finding_of(*shift, sample);
     log_(LogLevel::warning, finding.detail + "; " + finding.advice);
@@ -238,7 +243,7 @@ std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) 
   const bool may_be_east = ahead || (!times_.counts_only() && is_whole_second(*created));
   const bool may_be_west = !times_.counts_only() && *created < now - kLeastZoneShift;
   if (!may_be_east && !may_be_west) return created;
-  const std::optional<Shift> shift = shift_in(take_sample(), created);
+  const std::optional<WriterTimeShift> shift = shift_in(take_sample(), created);
   if (!shift || !shift->zone || shift->due_times_only || !(shift->size > Duration{0} ? may_be_east : may_be_west))
     return created;
   // If the correction would put it in the future, its writer was right, or wrong by much more.

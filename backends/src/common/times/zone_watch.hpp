@@ -24,41 +24,42 @@ class ZoneWatch {
 
   [[nodiscard]] std::vector<Finding> findings();
   /// Checks new events every few seconds and logs each finding once. A relay may call it as often as it likes.
-  void patrol();
+  void check_new_events();
   /// Corrects a create_time by its writer's offset, as far as that can be inferred.
   [[nodiscard]] std::optional<Timestamp> true_time(std::optional<Timestamp> created);
 
  private:
   /// The amount by which the writers' times are ahead of the assumed zone.
-  struct Shift {
+  struct WriterTimeShift {
     Duration size{};
     std::optional<Duration> zone;  ///< The offset that explains it, or empty if a clock is simply wrong.
     bool due_times_only{false};
   };
-  struct Sample {
+  struct NewestEventsSample {
     std::vector<Event> newest;  ///< The newest comes first.
     Timestamp now{};
     StoreTimes::Offsets offsets{};
     bool counts_only{false};
   };
 
-  [[nodiscard]] Sample take_sample();
+  [[nodiscard]] NewestEventsSample take_sample();
   /// `waiting` is the create_time of one more event, which is unfinished.
-  [[nodiscard]] static std::optional<Shift> shift_in(const Sample& sample, std::optional<Timestamp> waiting);
-  [[nodiscard]] std::optional<Shift> shift_of_arrivals(const Sample& sample) const;
-  [[nodiscard]] static Finding finding_of(const Shift& shift, const Sample& sample);
+  [[nodiscard]] static std::optional<WriterTimeShift> shift_in(const NewestEventsSample& sample,
+                                                               std::optional<Timestamp> waiting);
+  [[nodiscard]] std::optional<WriterTimeShift> shift_of_arrivals(const NewestEventsSample& sample) const;
+  [[nodiscard]] static Finding finding_of(const WriterTimeShift& shift, const NewestEventsSample& sample);
   /// Returns true once per process and table, because each worker of a relay has a store of its own.
-  [[nodiscard]] bool is_first_report(const Shift& shift) const;
+  [[nodiscard]] bool is_first_report(const WriterTimeShift& shift) const;
 
   OpenStore& store_;
   IEventRepository& repository_;
   StoreTimes& times_;
   bool real_time_;
   LogSink log_;
-  std::chrono::steady_clock::time_point next_patrol_{};
-  // The time of the last patrol(), and the ids of the events that it saw.
-  std::optional<Timestamp> patrolled_;
-  std::vector<std::int64_t> seen_;
+  std::chrono::steady_clock::time_point next_check_time_{};
+  // The time of the last check_new_events(), and the ids of the events that it saw.
+  std::optional<Timestamp> last_check_time_;
+  std::vector<std::int64_t> checked_event_ids_;
 };
 
 }  // namespace waybill::backends

@@ -1,3 +1,6 @@
+// Brings the stored daily counts of events up to date (a "rollup") in background maintenance. The ids are divided into
+// blocks with saved counts, and only the blocks that may have changed are read again.
+
 #include "common/upkeep/block_rollup.hpp"
 
 #include <array>
@@ -61,7 +64,7 @@ class BlockRollup {
     state_ = CountBlocks::from_note(noted);
     // If the daily counts are not as the last rollup by blocks left them, another kind of rollup has run. It may have
     // taken a changed day from the queue, so the saved blocks can't be trusted and all rows are counted again.
-    if (state_.blocks.size() == 1 || state_.written_hash != hash_of_counts(stored_))
+    if (state_.blocks.size() == 1 || state_.written_hash != hash_of_counts(stored_counts_))
       state_ = {.audit_begun = now_, .scattered_until = state_.scattered_until};
     read_newest_blocks();
     read_block(0);  // A second id generator may insert rows below all existing ids.
@@ -72,7 +75,7 @@ class BlockRollup {
     plan_.more = plan_.more || !reached_end_ || state_.audited != kLastRank;
     merge_blocks(state_.blocks);
     state_.purged = purged_;
-    state_.written_hash = hash_of_counts(stored_);
+    state_.written_hash = hash_of_counts(stored_counts_);
     if (std::string note = state_.to_note(); note != noted) plan_.blocks = std::move(note);
     return std::move(plan_);
   }
@@ -87,8 +90,8 @@ class BlockRollup {
   void read_daily_counts() {
     for (const Query row(statements_.named("all_stats")); row->next();) {
       const CountKey key{row->integer(0), row->integer(2), std::string(row->text(1))};
-      stored_[key] = row->integer(3);
-      found_[key] = row->integer(4);
+      stored_counts_[key] = row->integer(3);
+      recounted_[key] = row->integer(4);
       purged_[key.day] += row->integer(4);
     }
   }
@@ -141,7 +144,7 @@ class BlockRollup {
     }
     record_purged(old, parts);
     const std::int64_t gained = rows_read_ - read_before - old.rows;
-    if (gained > 0 && old.last < recent_) state_.scattered_until = now_ + kAuditIntervalMicros;
+    if (gained > 0 && old.last < first_recent_rank_) state_.scattered_until = now_ + kAuditIntervalMicros;
     auto place = blocks.erase(blocks.begin() + static_cast<std::ptrdiff_t>(at));
     for (CountBlock& part : parts) place = blocks.insert(place, std::move(part)) + 1;
     return gained;
@@ -172,7 +175,7 @@ class BlockRollup {
     std::int64_t behind = 0;
     for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata);
          behind += state_.blocks[at].rows)
-      recent_ = state_.blocks[at].last;
+      first_recent_rank_ = state_.blocks[at].last;
     std::int64_t unchanged = 0;
     for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kUpkeepPage);) {
       unchanged += state_.blocks[at].rows;
@@ -225,19 +228,20 @@ class BlockRollup {
   /// Adds the differences between the blocks' sums and the stored daily counts to the plan, for at most `limit` days.
   void compare_days(std::size_t limit) {
     for (const CountBlock& block : state_.blocks)
-      for (const auto& [key, count] : block.counts) found_[key] += count;
+      for (const auto& [key, count] : block.counts) recounted_[key] += count;
     std::map<Day, std::map<StatKey, Recount>> days;
     for (const Day day : plan_.queued) days[day] = {};
-    for (const auto& [key, count] : found_)
-      if (count != stored_[key])
-        days[day_of_key(key)][{key.type, static_cast<Status>(key.status)}] = {static_cast<std::uint64_t>(stored_[key]),
-                                                                              static_cast<std::uint64_t>(count)};
+    for (const auto& [key, count] : recounted_)
+      if (count != stored_counts_[key])
+        days[day_of_key(key)][{key.type, static_cast<Status>(key.status)}] = {
+            static_cast<std::uint64_t>(stored_counts_[key]), static_cast<std::uint64_t>(count)};
     plan_.more = days.size() > limit;
     for (const auto& [day, recounts] : days) {
       if (plan_.counted.size() == limit) break;
       for (const StatChange& change : plan_.counted[day] = changes_of(recounts)) {
         const auto& [type, status] = change.key;
-        stored_[{day_number(day), static_cast<std::int64_t>(status), type}] = static_cast<std::int64_t>(change.events);
+        stored_counts_[{day_number(day), static_cast<std::int64_t>(status), type}] =
+            static_cast<std::int64_t>(change.events);
         purged_[day_number(day)] += static_cast<std::int64_t>(change.deleted);
       }
     }
@@ -247,11 +251,12 @@ class BlockRollup {
   Statements& statements_;
   const std::int64_t now_;
   const std::int64_t rank_mask_;  ///< An exclusive or with it turns an id into its rank, and back.
-  KeyCounts stored_;              ///< The stored daily counts. compare_days() applies the plan's changes to them.
-  KeyCounts found_;               ///< The counts of purged events, to which compare_days() adds those of the blocks.
+  KeyCounts stored_counts_;       ///< The stored daily counts. compare_days() applies the plan's changes to them.
+  KeyCounts recounted_;           ///< The counts of purged events, to which compare_days() adds those of the blocks.
   CountsByDay purged_;
   CountBlocks state_;
-  IdRank recent_{kFirstRank};  ///< A new row in a block that ends before this rank is too far back to be a late commit.
+  IdRank first_recent_rank_{
+      kFirstRank};  ///< A new row in a block that ends before this rank is too far back to be a late commit.
   std::int64_t rows_read_{0};
   bool reached_end_{true};  ///< False if the rollup stopped before the end of the table.
   RollupPlan plan_;

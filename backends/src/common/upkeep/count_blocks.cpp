@@ -1,3 +1,6 @@
+// Saves and loads the state that the background rollup of daily counts keeps between two passes: the counts of events
+// for each block of consecutive ids. Neighbouring blocks are merged to keep that state small.
+
 #include "common/upkeep/count_blocks.hpp"
 
 #include <algorithm>

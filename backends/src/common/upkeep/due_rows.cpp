@@ -1,3 +1,7 @@
+// Implements DueRows, which finds the finished events that are old enough to be archived or purged ("due" here). It
+// walks the table by primary key, and remembers the oldest finish time in each range of keys so that it can skip ranges
+// with nothing due.
+
 #include "common/upkeep/due_rows.hpp"
 
 #include <limits>
@@ -43,14 +47,15 @@ bool DueRows::has_any(Removal removal, Timestamp before) {
 
 std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove) {
   // The flag is cleared first, so that the call after an exception begins a new walk.
-  if (!std::exchange(is_walking_, false) || removal != removal_ || before != before_) begin(removal, before);
+  if (!std::exchange(is_walking_, false) || removal != removal_ || before != finished_before_) begin(removal, before);
   if (key_columns_ == 0) return remove({}, limit);
   std::size_t removed = 0;
-  while (removed == 0 && (left_in_batch_ != 0 || !due_.empty() || find_due_window())) {
+  while (removed == 0 && (left_in_batch_ != 0 || !unbatched_due_keys_.empty() || find_due_window())) {
     if (left_in_batch_ == 0) {
-      left_in_batch_ = std::min(limit, due_.size());
-      batch_.after = std::exchange(batch_.last, due_[left_in_batch_ - 1]);
-      due_.erase(due_.begin(), due_.begin() + static_cast<std::ptrdiff_t>(left_in_batch_));
+      left_in_batch_ = std::min(limit, unbatched_due_keys_.size());
+      batch_.after = std::exchange(batch_.last, unbatched_due_keys_[left_in_batch_ - 1]);
+      unbatched_due_keys_.erase(unbatched_due_keys_.begin(),
+                                unbatched_due_keys_.begin() + static_cast<std::ptrdiff_t>(left_in_batch_));
     }
     removed = remove({batch_, false}, std::min(limit, left_in_batch_));
     left_in_batch_ -= removed;
@@ -66,7 +71,7 @@ std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, 
 // queried separately, since a missing archive is itself a reason why rows stay in the table.
 std::size_t DueRows::sample(Removal removal, Timestamp before, std::size_t rows) {
   removal_ = removal;
-  before_ = before;
+  finished_before_ = before;
   walk_started_at_ = repository_.now();
   const auto if_readable = [](const auto& count) {
     return tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, count);
@@ -90,22 +95,22 @@ std::size_t DueRows::count_due_after(const KeyBound& after, std::size_t rows) {
   const Page page = read_page({after, {}}, static_cast<std::int64_t>(rows));
   if (page.due.empty()) return 0;
   const RemovalScope scope{KeyBounds{after, page.due.back()}, false};
-  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, before_, rows, scope); });
+  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, finished_before_, rows, scope); });
 }
 
 void DueRows::begin(Removal removal, Timestamp before) {
   is_walking_ = false;
   removal_ = removal;
-  before_ = before;
+  finished_before_ = before;
   walk_started_at_ = repository_.now();
-  next_ = left_in_batch_ = 0;
-  due_.clear();
+  next_range_index_ = left_in_batch_ = 0;
+  unbatched_due_keys_.clear();
   reread_rows_ = 0;
   key_columns_ = store_.guarded(doing(), [&] {
     if (removal == Removal::archive) store_.table().require(Table::Use::archive);
     return store_.table().bound_columns();
   });
-  if (key_columns_ == 0 || throttle().is_paused_at(before_)) return;
+  if (key_columns_ == 0 || throttle().is_paused_at(finished_before_)) return;
   load();
   if (ranges_.size() == 1) return;
   // Check the saved ranges against the table's first page, and discard them if that page has removable rows which they
@@ -114,7 +119,8 @@ void DueRows::begin(Removal removal, Timestamp before) {
   // will be thrown by the next read.
   try {
     const Page first = read_page({{}, ranges_.front().last});
-    if (ranges_.front().oldest < before_ || first.due.empty() || !can_remove({KeyBounds{{}, first.due.back()}, false}))
+    if (ranges_.front().oldest < finished_before_ || first.due.empty() ||
+        !can_remove({KeyBounds{{}, first.due.back()}, false}))
       return;
   } catch (const StorageError& error) {
     if (error.code() == ErrorCode::busy || error.code() == ErrorCode::unavailable) throw;
@@ -126,7 +132,7 @@ void DueRows::load() {
   saved_text_ = repository_.note(note()).value_or("");
   ranges_.clear();
   for (MetadataReader words(saved_text_); words.has_more();) {
-    Range range{KeyBound(key_columns_)};
+    FinishTimeRange range{KeyBound(key_columns_)};
     bool has_null = false;
     for (KeyValue& value : range.last) {
       value = {static_cast<Statement::Type>(words.number()), words.bytes()};
@@ -144,7 +150,7 @@ void DueRows::load() {
 void DueRows::save() {
   std::string text;
   std::int64_t rows = 0;
-  for (const Range& range : ranges_) {
+  for (const FinishTimeRange& range : ranges_) {
     rows += range.rows;
     if (range.last.empty()) break;
     for (const KeyValue& value : range.last) {
@@ -167,9 +173,9 @@ DueRows::Page DueRows::read_page(const KeyBounds& keys, std::int64_t size) {
     std::int64_t rows = 0;
     for (const Query row(finish_times_of(store_.table(), keys, static_cast<std::size_t>(size))); row->next();) {
       const Timestamp finished = row->optional_time(static_cast<int>(key_columns_)).value_or(Timestamp::max());
-      Timestamp& oldest = finished < before_ ? page.oldest_due : page.kept.oldest;
+      Timestamp& oldest = finished < finished_before_ ? page.oldest_due : page.kept.oldest;
       oldest = std::min(oldest, finished);
-      if (finished < before_) page.due.push_back(key_of_row(*row, key_columns_));
+      if (finished < finished_before_) page.due.push_back(key_of_row(*row, key_columns_));
       if (++rows < size) continue;
       KeyBound last = key_of_row(*row, key_columns_);
       page.is_full = last != keys.last && last != keys.after;
@@ -181,52 +187,57 @@ DueRows::Page DueRows::read_page(const KeyBounds& keys, std::int64_t size) {
 }
 
 bool DueRows::can_remove(const RemovalScope& scope) {
-  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, before_, 1, scope); }) != 0;
+  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, finished_before_, 1, scope); }) !=
+         0;
 }
 
 // Advances to the next window that has a removable row. At the end of the table, saves the ranges and returns false.
 bool DueRows::find_due_window() {
-  if (throttle().is_paused_at(before_)) return false;
-  for (merge_visited_ranges(); next_ < ranges_.size(); merge_visited_ranges()) {
-    if (ranges_[next_].oldest >= before_) {
-      ++next_;
+  if (throttle().is_paused_at(finished_before_)) return false;
+  for (merge_visited_ranges(); next_range_index_ < ranges_.size(); merge_visited_ranges()) {
+    if (ranges_[next_range_index_].oldest >= finished_before_) {
+      ++next_range_index_;
       continue;
     }
     read_window();
-    if (due_.empty()) continue;
-    if (can_remove({KeyBounds{batch_.last, due_.back()}, false})) return true;
-    postpone_window(due_.size());
-    due_.clear();
+    if (unbatched_due_keys_.empty()) continue;
+    if (can_remove({KeyBounds{batch_.last, unbatched_due_keys_.back()}, false})) return true;
+    postpone_window(unbatched_due_keys_.size());
+    unbatched_due_keys_.clear();
   }
   save();
-  throttle().begin(before_, reread_rows_, longest_delay());
+  throttle().begin(finished_before_, reread_rows_, longest_delay());
   return false;
 }
 
-// Reads pages from ranges_[next_] on, and replaces the ranges by what it finds. A full page splits its range in two.
+// Reads pages from ranges_[next_range_index_] on, and replaces the ranges by what it finds. A full page splits its
+// range in two.
 void DueRows::read_window() {
-  const auto passed = [&] { return next_ == 0 ? KeyBound{} : ranges_[next_ - 1].last; };
-  window_begin_ = next_;
+  const auto passed = [&] { return next_range_index_ == 0 ? KeyBound{} : ranges_[next_range_index_ - 1].last; };
+  window_begin_ = next_range_index_;
   batch_.last = passed();
   oldest_due_ = Timestamp::max();
   do {
-    Page page = read_page({passed(), ranges_[next_].last});
-    if (ranges_[next_].oldest != Timestamp::min()) reread_rows_ += page.kept.rows;
+    Page page = read_page({passed(), ranges_[next_range_index_].last});
+    if (ranges_[next_range_index_].oldest != Timestamp::min()) reread_rows_ += page.kept.rows;
     reread_rows_ -= kFreeRereadsPerDueRow * std::ssize(page.due);
-    for (KeyBound& key : page.due) due_.push_back(std::move(key));
+    for (KeyBound& key : page.due) unbatched_due_keys_.push_back(std::move(key));
     oldest_due_ = std::min(oldest_due_, page.oldest_due);
-    if (page.is_full) ranges_.emplace(ranges_.begin() + static_cast<std::ptrdiff_t>(next_));
-    ranges_[next_++] = std::move(page.kept);
-  } while (!due_.empty() && std::ssize(due_) < kUpkeepPage / 2 && next_ - window_begin_ < kMaxPagesPerWindow &&
-           next_ < ranges_.size() && ranges_[next_].oldest < before_);
+    if (page.is_full) ranges_.emplace(ranges_.begin() + static_cast<std::ptrdiff_t>(next_range_index_));
+    ranges_[next_range_index_++] = std::move(page.kept);
+  } while (!unbatched_due_keys_.empty() && std::ssize(unbatched_due_keys_) < kUpkeepPage / 2 &&
+           next_range_index_ - window_begin_ < kMaxPagesPerWindow && next_range_index_ < ranges_.size() &&
+           ranges_[next_range_index_].oldest < finished_before_);
 }
 
 // Due rows may stay for a long time, because a subscription still needs them or because they are locked. To avoid
 // reading them in every pass, their ranges are tried again after as long as the rows are already overdue, and after a
 // tenth of the retention at the latest.
 void DueRows::postpone_window(std::size_t rows) {
-  const Timestamp again = before_ + (before_ - std::max(oldest_due_, before_ - longest_delay()));
-  for (std::size_t at = window_begin_; at < next_; ++at) ranges_[at].oldest = std::min(ranges_[at].oldest, again);
+  const Timestamp again =
+      finished_before_ + (finished_before_ - std::max(oldest_due_, finished_before_ - longest_delay()));
+  for (std::size_t at = window_begin_; at < next_range_index_; ++at)
+    ranges_[at].oldest = std::min(ranges_[at].oldest, again);
   ranges_[window_begin_].rows += static_cast<std::int64_t>(rows);
 }
 
@@ -236,12 +247,12 @@ void DueRows::postpone_window(std::size_t rows) {
 void DueRows::merge_visited_ranges() {
   const auto micros = [](Timestamp time) { return static_cast<double>(time.time_since_epoch().count()); };
   const auto loss_at = [&](std::size_t at) {
-    const Range &first = ranges_[at], &second = ranges_[at + 1];
-    const double until_due = micros(std::min(first.oldest, second.oldest)) - micros(before_);
+    const FinishTimeRange &first = ranges_[at], &second = ranges_[at + 1];
+    const double until_due = micros(std::min(first.oldest, second.oldest)) - micros(finished_before_);
     return first.rows == 0 ? 0 : static_cast<double>(first.rows + second.rows) / std::max(until_due, 1.0);
   };
   while (true) {
-    const std::size_t closed = std::min(next_, ranges_.size() - 1);
+    const std::size_t closed = std::min(next_range_index_, ranges_.size() - 1);
     std::size_t best = 0;
     for (std::size_t at = 1; at + 1 < closed; ++at)
       if (loss_at(at) < loss_at(best)) best = at;
@@ -249,7 +260,7 @@ void DueRows::merge_visited_ranges() {
     ranges_[best + 1].rows += ranges_[best].rows;
     ranges_[best + 1].oldest = std::min(ranges_[best].oldest, ranges_[best + 1].oldest);
     ranges_.erase(ranges_.begin() + static_cast<std::ptrdiff_t>(best));
-    --next_;
+    --next_range_index_;
   }
 }
 

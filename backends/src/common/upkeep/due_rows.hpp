@@ -42,14 +42,14 @@ class DueRows {
 
  private:
   /// The keys after the previous range's `last`, up to and including this one's. The last range has no upper bound.
-  struct Range {
+  struct FinishTimeRange {
     KeyBound last{};
     std::int64_t rows{0};
     Timestamp oldest{Timestamp::min()};  ///< No row here finished earlier. Timestamp::min() means unknown.
   };
   /// The result of reading the keys and finish times of consecutive rows with one statement.
   struct Page {
-    Range kept{};  ///< The page as it will be without its due rows.
+    FinishTimeRange kept{};  ///< The page as it will be without its due rows.
     std::vector<KeyBound> due{};
     Timestamp oldest_due{Timestamp::max()};
     bool is_full{false};
@@ -58,7 +58,9 @@ class DueRows {
   [[nodiscard]] const char* doing() const { return removal_ == Removal::purge ? "purge" : "archive"; }
   [[nodiscard]] std::string note() const;
   [[nodiscard]] RereadThrottle& throttle() { return throttles_[removal_ == Removal::purge ? 0 : 1]; }
-  [[nodiscard]] Duration longest_delay() const { return (std::max(walk_started_at_, before_) - before_) / 10; }
+  [[nodiscard]] Duration longest_delay() const {
+    return (std::max(walk_started_at_, finished_before_) - finished_before_) / 10;
+  }
   void begin(Removal removal, Timestamp before);
   void load();
   void save();
@@ -73,24 +75,24 @@ class DueRows {
   OpenStore& store_;
   IEventRepository& repository_;
   Removal removal_{Removal::purge};
-  Timestamp before_{};
+  Timestamp finished_before_{};
   Timestamp walk_started_at_{};
   bool is_walking_{false};
   std::size_t key_columns_{1};  ///< See Table::bound_columns().
   /// With random keys, every range soon has a due row, and each walk would read the whole table. These throttles, one
-  /// for each Removal, then space the walks out. They use `before_` as their clock.
+  /// for each Removal, then space the walks out. They use `finished_before_` as their clock.
   std::array<RereadThrottle, 2> throttles_{};
   /// The rows that this walk has read again without finding them due, less an allowance for each row that was due.
   std::int64_t reread_rows_{0};
   std::string saved_text_{};  ///< The metadata entry as it was last read or written.
-  std::vector<Range> ranges_{};
-  std::size_t next_{0};  ///< The ranges before this one have been passed.
+  std::vector<FinishTimeRange> ranges_{};
+  std::size_t next_range_index_{0};  ///< The ranges before this one have been passed.
 
-  // The window is the run of pages that was read last, from ranges_[window_begin_] to ranges_[next_ - 1]. Its due rows
-  // are removed in batches.
+  // The window is the run of pages that was read last, from ranges_[window_begin_] to ranges_[next_range_index_ - 1].
+  // Its due rows are removed in batches.
   std::size_t window_begin_{0};
   Timestamp oldest_due_{};
-  std::vector<KeyBound> due_{};  ///< The due keys of the window that are not in a batch yet.
+  std::vector<KeyBound> unbatched_due_keys_{};  ///< The due keys of the window that are not in a batch yet.
   KeyBounds batch_{};
   std::size_t left_in_batch_{0};  ///< How many due rows of the current batch are still to be removed.
 };

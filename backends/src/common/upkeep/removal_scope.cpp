@@ -1,3 +1,6 @@
+// Builds the SQL conditions that narrow a purge or an archive to a range of primary keys, so that its queries read only
+// the part of the table that has old events.
+
 #include "common/upkeep/removal_scope.hpp"
 
 #include <cstdlib>

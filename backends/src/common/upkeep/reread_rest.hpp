@@ -17,18 +17,19 @@ class RereadThrottle {
  public:
   /// Starts the pause after a search that has read `unchanged_rows`. The pause lasts at most `longest`.
   void begin(Timestamp now, std::int64_t unchanged_rows, Duration longest) {
-    since_ = now;
-    until_ = now + std::min(kPausePerRow * std::max<std::int64_t>(unchanged_rows - kFreeRows, 0), longest);
+    paused_since_ = now;
+    paused_until_ =
+        now + std::min(kPausePerRow * std::max<std::int64_t>(unchanged_rows - kRowsWithoutPause, 0), longest);
   }
   /// The pause also ends if the clock is set back to before its start.
-  [[nodiscard]] bool is_paused_at(Timestamp now) const { return since_ <= now && now < until_; }
+  [[nodiscard]] bool is_paused_at(Timestamp now) const { return paused_since_ <= now && now < paused_until_; }
 
  private:
-  static constexpr std::int64_t kFreeRows = 20'000;
+  static constexpr std::int64_t kRowsWithoutPause = 20'000;
   static constexpr Duration kPausePerRow = std::chrono::microseconds{500};
 
-  Timestamp since_{};
-  Timestamp until_{};
+  Timestamp paused_since_{};
+  Timestamp paused_until_{};
 };
 
 }  // namespace waybill::backends

@@ -1,3 +1,6 @@
+// Works out which columns the rows in a MySQL binary log have. By default the log has neither their names nor their
+// full types, and the table may have been altered since the rows were written.
+
 #include "mysql/log/binlog_columns.hpp"
 
 #include <algorithm>

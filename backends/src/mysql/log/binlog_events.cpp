@@ -1,3 +1,6 @@
+// Decodes the events of a MySQL or MariaDB binary log: their headers, table maps and row images. It also unpacks
+// compressed events, with zlib or zstd, which are loaded when they are needed.
+
 #include "mysql/log/binlog_events.hpp"
 
 #include <zlib.h>

@@ -1,3 +1,6 @@
+// Finds places in a MySQL or MariaDB server's binary log, and decides whether a saved position belongs to that log. It
+// compares files where it can, because a restored server gives the same GTIDs to other transactions.
+
 #include "mysql/log/binlog_history.hpp"
 
 #include <set>
@@ -69,17 +72,17 @@ bool is_insert_into(const FollowedTable& table, std::string_view type, std::stri
 
 }  // namespace
 
-DumpEnd dump_end_of(const ServerError& error) {
+DumpEndReason dump_end_of(const ServerError& error) {
   constexpr unsigned kFatalLogError = 1236;
   const auto says = [text = std::string_view(error.what())](std::string_view words) {
     return text.find(words) != std::string_view::npos;
   };
-  if (error.number() != kFatalLogError) return DumpEnd::other;
-  if (says("anonymous transaction")) return DumpEnd::anonymous;
-  if (says("not in the master's binlog") || says("more GTIDs than")) return DumpEnd::unknown_place;
+  if (error.number() != kFatalLogError) return DumpEndReason::other;
+  if (says("anonymous transaction")) return DumpEndReason::anonymous;
+  if (says("not in the master's binlog") || says("more GTIDs than")) return DumpEndReason::unknown_place;
   const bool is_gone = says("purged") || says("Could not find first log") || says("position > file size") ||
                        says("Could not find GTID state");
-  return is_gone ? DumpEnd::purged : DumpEnd::other;
+  return is_gone ? DumpEndReason::purged : DumpEndReason::other;
 }
 
 BinlogPlace BinlogStart::asked() const {
@@ -88,22 +91,22 @@ BinlogPlace BinlogStart::asked() const {
   return wanted;
 }
 
-FileFit fit_by_file(const logs::LogPosition& position, const BinlogPlace& place, const BinlogQuestions& server) {
+FileMatch fit_by_file(const logs::LogPosition& position, const BinlogPlace& place, const BinlogServerQueries& server) {
   // MariaDB has no server UUID, and a position of version 0.2 does not identify a MariaDB server at all.
   const bool is_unnamed = server.uuid.empty() && position.node.empty();
   const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
   const bool has_its_id = position.server == server.uuid && (is_unnamed || id_in(position.node) == id_in(server.node));
-  if (!has_its_id || place.offset == 0) return FileFit::needs_gtids;
+  if (!has_its_id || place.offset == 0) return FileMatch::needs_gtids;
 
   const std::vector<BinlogServer::File> files = server.files();
   const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == place.file; });
   if (file != files.end() && file->size >= place.offset &&
       (place.file_begun == 0 || place.file_begun == server.begun(file->name)) &&
       (!place.has_gtids || server.has_executed(place.gtids)))
-    return FileFit::fits;
+    return FileMatch::fits;
   const bool is_purged = stem_of(place.file) != stem_of(files.front().name) || precedes(place.file, files.front().name);
-  if (place.has_gtids && (is_purged || is_unnamed)) return FileFit::needs_gtids;
-  return is_purged ? FileFit::fits : FileFit::diverged;
+  if (place.has_gtids && (is_purged || is_unnamed)) return FileMatch::needs_gtids;
+  return is_purged ? FileMatch::fits : FileMatch::diverged;
 }
 
 BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
@@ -111,12 +114,14 @@ BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
   BinlogPlace& place = fit.start.place;
   place.has_gtids = place.has_gtids && server_.has_gtids();
   fit.is_same_server = position.server == server_.uuid() && position.node == server_.node();
-  const FileFit by_file = fit_by_file(position, place,
-                                      {server_.uuid(), server_.node(), [&] { return server_.files(); },
-                                       [&](const std::string& file) { return begun(file); },
-                                       [&](const GtidSet& gtids) { return server_.lacking(gtids).empty(); }});
-  if (by_file == FileFit::needs_gtids) return fit_by_gtids(position, std::move(fit));
-  if (by_file == FileFit::diverged) fit.misfit = "its binary log has not what was read, as after a restore or a reset";
+  const FileMatch by_file =
+      fit_by_file(position, place,
+                  {server_.uuid(), server_.node(), [&] { return server_.files(); },
+                   [&](const std::string& file) { return begun(file); },
+                   [&](const GtidSet& gtids) { return server_.unexecuted_gtids(gtids).empty(); }});
+  if (by_file == FileMatch::needs_gtids) return fit_by_gtids(position, std::move(fit));
+  if (by_file == FileMatch::diverged)
+    fit.mismatch_reason = "its binary log has not what was read, as after a restore or a reset";
   return fit;
 }
 
@@ -125,30 +130,31 @@ BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position
   fit.start.by_file = false;
   fit.start.place.offset = 0;  // It may be of another server's file.
   if (!fit.start.place.has_gtids) {
-    fit.misfit = "it is of another server, and without GTIDs";
+    fit.mismatch_reason = "it is of another server, and without GTIDs";
   } else if (position.server != server_.uuid()) {
     const GtidSet executed = server_.log_end().gtids;
     if (!gtids.shares_source_with(executed))
-      fit.misfit = "it is of a server that has no transaction in common with this one";
-    if (!fit.misfit.empty()) return fit;
-    fit.is_left_behind = gtids.has_source(position.server) && !executed.has_source(position.server);
-    const std::string lacking = server_.lacking(gtids);
-    fit.lacks_commits = !lacking.empty();
+      fit.mismatch_reason = "it is of a server that has no transaction in common with this one";
+    if (!fit.mismatch_reason.empty()) return fit;
+    fit.lacks_followed_servers_transactions =
+        gtids.has_source(position.server) && !executed.has_source(position.server);
+    const std::string unexecuted_gtids = server_.unexecuted_gtids(gtids);
+    fit.lacks_commits = !unexecuted_gtids.empty();
     // A writable server that lacks some transactions may use their GTIDs again, so they must not count as read.
-    const GtidSet shared = server_.without(gtids.text(), lacking);
+    const GtidSet shared = server_.subtract_gtids(gtids.text(), unexecuted_gtids);
     if (!server_.is_read_only()) gtids = shared;
     // While the log has a transaction that was read, all that is purged lies before the position.
     const std::string purged = server_.purged();
-    if (!server_.without(shared.text(), purged).text().empty())
-      gtids = server_.without(gtids.text() + "," + purged, "");
+    if (!server_.subtract_gtids(shared.text(), purged).text().empty())
+      gtids = server_.subtract_gtids(gtids.text() + "," + purged, "");
   }
   try {
-    if (fit.misfit.empty())
+    if (fit.mismatch_reason.empty())
       for (BinlogStream stream(login_, fit.start.asked()); !stream.next(kEventWait);) continue;
   } catch (const ServerError& error) {
-    if (dump_end_of(error) == DumpEnd::other) throw;
-    if (dump_end_of(error) == DumpEnd::unknown_place)
-      fit.misfit = "its binary log lacks the transactions that were read";
+    if (dump_end_of(error) == DumpEndReason::other) throw;
+    if (dump_end_of(error) == DumpEndReason::unknown_place)
+      fit.mismatch_reason = "its binary log lacks the transactions that were read";
   }
   return fit;
 }
@@ -163,7 +169,7 @@ BinlogPlace BinlogHistory::start_of(const std::string& file) {
   return {file, kFirstOffset, begun(file), server_.has_gtids(), server_.gtids_before(file)};
 }
 
-BinlogPlace BinlogHistory::dated(BinlogPlace end) {
+BinlogPlace BinlogHistory::with_file_start_time(BinlogPlace end) {
   end.file_begun = begun(end.file);
   return end;
 }
@@ -179,7 +185,7 @@ std::optional<BinlogPlace> BinlogHistory::first_file_after(const BinlogPlace& pl
 }
 
 BinlogStart BinlogHistory::seek(const std::string& place) {
-  if (place == "end") return {dated(server_.log_end())};
+  if (place == "end") return {with_file_start_time(server_.log_end())};
   const std::vector<BinlogServer::File> files = server_.files();
   if (const std::optional<Timestamp> time = parse_time(place)) {
     const auto is_earlier = [&](const auto& file) { return Timestamp{std::chrono::seconds{begun(file.name)}} < *time; };
@@ -232,7 +238,7 @@ BinlogPlace BinlogHistory::skip_anonymous_transactions(const BinlogPlace& from, 
       }
     }
   }
-  return dated(end);
+  return with_file_start_time(end);
 }
 
 BinlogPlace BinlogHistory::read_deletes(const BinlogStart& from, const FollowedTable& table,

@@ -13,8 +13,8 @@
 namespace waybill::mysql {
 
 /// Why the server has ended a binlog dump. It uses error 1236 for all these reasons, so only its text tells them apart.
-enum class DumpEnd { other, purged, unknown_place, anonymous };
-[[nodiscard]] DumpEnd dump_end_of(const ServerError& error);
+enum class DumpEndReason { other, purged, unknown_place, anonymous };
+[[nodiscard]] DumpEndReason dump_end_of(const ServerError& error);
 
 /// The place from which to request the log. The file and the offset are valid only on the server that wrote them.
 struct BinlogStart {
@@ -26,7 +26,7 @@ struct BinlogStart {
 };
 
 /// What the comparison of a position with a server's files needs to know. Each function asks the server.
-struct BinlogQuestions {
+struct BinlogServerQueries {
   std::string uuid;
   std::string node;
   std::function<std::vector<BinlogServer::File>()> files;
@@ -35,15 +35,15 @@ struct BinlogQuestions {
 };
 
 /// The result of comparing a position with the server's files.
-enum class FileFit {
+enum class FileMatch {
   fits,         ///< The reader may ask for the file and the offset. The server tells if they are purged.
   needs_gtids,  ///< The files say nothing of this position.
   diverged,     ///< The log is not the one that was read, as after a restore or a reset.
 };
 
 /// `place` is that of the position, without GTIDs if the server has none.
-[[nodiscard]] FileFit fit_by_file(const logs::LogPosition& position, const BinlogPlace& place,
-                                  const BinlogQuestions& server);
+[[nodiscard]] FileMatch fit_by_file(const logs::LogPosition& position, const BinlogPlace& place,
+                                    const BinlogServerQueries& server);
 
 /// Answers questions about a server's log by reading parts of it, on short connections of its own. Thread-confined.
 /// Throws StorageError.
@@ -52,10 +52,11 @@ class BinlogHistory {
   /// Whether a position belongs to this server's log, and where to continue if it does.
   struct Fit {
     BinlogStart start{};
-    std::string misfit{};        ///< Says why the position is not of this log, or is empty.
-    bool is_same_server{false};  ///< The position is from this very server, whatever has happened to its log.
-    bool lacks_commits{false};   ///< The position has transactions that the server lacks.
-    bool is_left_behind{false};  ///< The server has no transaction of the server that was followed last.
+    std::string mismatch_reason{};  ///< Says why the position is not of this log, or is empty.
+    bool is_same_server{false};     ///< The position is from this very server, whatever has happened to its log.
+    bool lacks_commits{false};      ///< The position has transactions that the server lacks.
+    bool lacks_followed_servers_transactions{
+        false};  ///< The server has no transaction of the server that was followed last.
   };
 
   BinlogHistory(const MysqlOptions& login, BinlogServer& server) : login_(login), server_(server) {}
@@ -63,7 +64,7 @@ class BinlogHistory {
   [[nodiscard]] Fit fit(const logs::LogPosition& position);
   [[nodiscard]] BinlogPlace log_start() { return start_of(server_.files().front().name); }
   /// Returns the end of the log with the time at which its file was begun.
-  [[nodiscard]] BinlogPlace dated(BinlogPlace end);
+  [[nodiscard]] BinlogPlace with_file_start_time(BinlogPlace end);
   /// Returns the start of the files that were begun after the one of that place, if there are any.
   [[nodiscard]] std::optional<BinlogPlace> first_file_after(const BinlogPlace& place);
   /// Takes a place as seek_log() does. For a time it returns a place before it. Throws ConfigError too.

@@ -50,14 +50,18 @@ class BinlogParser {
   /// Handles one event. Returns false if none has come within `wait`.
   bool advance(Duration wait);
   [[nodiscard]] const FollowedTable& table() const noexcept { return table_; }
-  [[nodiscard]] bool is_in_transaction() const noexcept { return open_.has_value(); }
-  [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_; }
+  [[nodiscard]] bool is_in_transaction() const noexcept { return open_transaction_.has_value(); }
+  [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_transaction_; }
   /// Returns the place from which a new stream misses no row. It stays before a prepared XA transaction with rows.
-  [[nodiscard]] const BinlogPlace& place() const { return prepared_.empty() ? place_ : prepared_.front().before; }
+  [[nodiscard]] const BinlogPlace& place() const {
+    return prepared_xa_transactions_.empty() ? place_ : prepared_xa_transactions_.front().before;
+  }
   /// Returns the file and the offset up to which the server's events have come or were not needed.
   [[nodiscard]] std::pair<std::string_view, std::uint32_t> received() const;
   /// Returns the time of the last transaction that has begun to come, whichever tables it changes.
-  [[nodiscard]] Timestamp last_commit() const noexcept { return open_ ? open_->time : last_commit_; }
+  [[nodiscard]] Timestamp last_commit() const noexcept {
+    return open_transaction_ ? open_transaction_->time : last_commit_;
+  }
 
  private:
   struct Transaction {
@@ -70,11 +74,11 @@ class BinlogParser {
     HeldEvents rows{};
     std::vector<std::pair<std::uint64_t, std::uint64_t>> savepoints{};  ///< The hash of a name, and rows.size() then.
   };
-  struct Mapped {
+  struct MappedTable {
     bool is_followed{false};
     std::string vacant{};  ///< For a shard that was renamed out of the pattern, the name that it had in the pattern.
   };
-  struct Prepared {
+  struct PreparedXaTransaction {
     std::string xid;
     HeldEvents rows;
     BinlogPlace before;
@@ -85,30 +89,32 @@ class BinlogParser {
   void take(std::string_view event);
   void begin(const EventHeader& header, ByteReader body);
   void take_query(EventType type, ByteReader body);
-  void take_map(std::string_view event, const TableName& name);
+  void handle_table_map_event(std::string_view event, const TableName& name);
   void take_insert(std::string_view event, std::uint64_t table_id);
   void take_xa(std::string_view sql);
   void hold(std::string_view event);
   void end_transaction();
-  void release_next();
+  void emit_next_held_event();
   [[nodiscard]] std::string transaction_name() const;
 
   Handler& handler_;
   FollowedTable table_;
   BinlogPlace place_;  ///< The place is behind the last transaction that has ended.
-  BinlogPlace end_;
+  BinlogPlace target_end_;
   std::uint32_t offset_{0};  ///< The end of the last event in place_.file.
   Timestamp last_commit_{};
-  bool has_wrapped_{false};  ///< The file has grown past the 4 GiB that an offset can name.
+  bool has_offset_overflowed_{false};  ///< The file has grown past the 4 GiB that an offset can name.
   bool has_checksums_{false};
   bool has_reached_end_{false};
-  bool is_releasing_{false};                ///< advance() is passing the held events of open_ to the handler.
-  std::map<std::uint64_t, Mapped> mapped_;  ///< By the ids of the tables that the open transaction has mapped.
+  bool is_emitting_held_events_{false};  ///< advance() is passing the held events of open_transaction_ to the handler.
+  std::map<std::uint64_t, MappedTable>
+      mapped_tables_;  ///< By the ids of the tables that the open transaction has mapped.
   std::optional<TransactionPayload> payload_;
-  std::optional<Transaction> open_;
-  std::list<Prepared> prepared_;  ///< The oldest is first. Only those with rows of the table are here.
-  /// The prepared transaction that open_ commits or rolls back.
-  std::list<Prepared>::iterator committed_{prepared_.end()};
+  std::optional<Transaction> open_transaction_;
+  std::list<PreparedXaTransaction>
+      prepared_xa_transactions_;  ///< The oldest is first. Only those with rows of the table are here.
+  /// The prepared transaction that open_transaction_ commits or rolls back.
+  std::list<PreparedXaTransaction>::iterator ending_xa_transaction_{prepared_xa_transactions_.end()};
 };
 
 }  // namespace waybill::mysql

@@ -1,3 +1,6 @@
+// Parses, prints and compares places in a MySQL or MariaDB binary log: a file with an offset, and a set of global
+// transaction ids (GTIDs).
+
 #include "mysql/log/binlog_place.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// Implements BinlogServer, the queries that a reader of the binary log sends to a MySQL or MariaDB server: its
+// settings, log files, GTIDs and locks, and whether it meets the reader's requirements.
+
 #include "mysql/log/binlog_server.hpp"
 
 #include <thread>
@@ -30,10 +33,10 @@ BinlogServer::BinlogServer(Connection& connection, const logs::LogOptions& optio
       slot_(options.slot),
       database_(options.database),
       is_mariadb_(is_mariadb(connection.handle())) {
-  for (const std::vector<std::string>& row : ask(kLogVariables)) variables_[row.at(0)] = row.at(1);
+  for (const std::vector<std::string>& row : query_unprepared(kLogVariables)) variables_[row.at(0)] = row.at(1);
 }
 
-BinlogServer::Rows BinlogServer::ask(const std::string& sql, std::vector<std::string>* names) {
+BinlogServer::Rows BinlogServer::query_unprepared(const std::string& sql, std::vector<std::string>* names) {
   connection_.execute(sql);
   const std::unique_ptr<MYSQL_RES, decltype(&mysql_free_result)> result(mysql_store_result(connection_.handle()),
                                                                         mysql_free_result);
@@ -63,7 +66,7 @@ bool BinlogServer::has_other_primaries() const {
                                           variable("group_replication_single_primary_mode") == "OFF");
 }
 
-bool BinlogServer::logs_applied() const {
+bool BinlogServer::logs_replicated_writes() const {
   return variable("log_slave_updates") == "ON" || variable("log_replica_updates") == "ON";
 }
 
@@ -73,10 +76,10 @@ BinlogServer::Replication BinlogServer::replication() try {
   constexpr unsigned long kRenamedIn = 80022;
   std::vector<std::string> names;
   const bool has_old_name = mysql_get_server_version(connection_.handle()) < kRenamedIn;
-  const Rows channels = ask(is_mariadb_    ? "SHOW ALL SLAVES STATUS"
-                            : has_old_name ? "SHOW SLAVE STATUS"
-                                           : "SHOW REPLICA STATUS",
-                            &names);
+  const Rows channels = query_unprepared(is_mariadb_    ? "SHOW ALL SLAVES STATUS"
+                                         : has_old_name ? "SHOW SLAVE STATUS"
+                                                        : "SHOW REPLICA STATUS",
+                                         &names);
   for (const std::vector<std::string>& channel : channels) {
     int threads = 0;
     for (std::size_t at = 0; at < names.size(); ++at)
@@ -86,14 +89,14 @@ BinlogServer::Replication BinlogServer::replication() try {
   return channels.empty() ? Replication::none : Replication::stopped;
 } catch (const ServerError& error) {
   if (!error.traits().lacks_right) throw;
-  const Rows status = ask("SHOW GLOBAL STATUS LIKE 'Slaves_running'");
+  const Rows status = query_unprepared("SHOW GLOBAL STATUS LIKE 'Slaves_running'");
   return status.empty() ? Replication::unknown : status[0].at(1) == "0" ? Replication::none : Replication::running;
 }
 
 BinlogServer::Replication BinlogServer::membership() try {
   if (variable("wsrep_on") == "ON") return Replication::unknown;  // A node that is cut off refuses all statements.
   if (variable("group_replication_group_name").empty()) return Replication::none;
-  const Rows state = ask(kMemberState);
+  const Rows state = query_unprepared(kMemberState);
   return state.empty()                ? Replication::unknown
          : state[0].at(0) == "ONLINE" ? Replication::running
                                       : Replication::stopped;
@@ -106,7 +109,8 @@ BinlogServer::Replication BinlogServer::membership() try {
 std::string BinlogServer::trouble(const std::string& transaction) {
   const Replication state = replication();
   if (state == Replication::running)
-    return logs_applied() ? "" : "the server is a replica, and its log lacks what it gets; follow the primary";
+    return logs_replicated_writes() ? ""
+                                    : "the server is a replica, and its log lacks what it gets; follow the primary";
   if (state == Replication::unknown) return {};
   if (is_read_only()) {
     const Replication member = membership();
@@ -125,7 +129,7 @@ std::string BinlogServer::trouble(const std::string& transaction) {
 BinlogServer::Rows BinlogServer::log_status() {
   constexpr unsigned long kRenamedIn = 80200;
   const bool has_old_name = is_mariadb_ || mysql_get_server_version(connection_.handle()) < kRenamedIn;
-  return ask(has_old_name ? "SHOW MASTER STATUS" : "SHOW BINARY LOG STATUS");
+  return query_unprepared(has_old_name ? "SHOW MASTER STATUS" : "SHOW BINARY LOG STATUS");
 }
 
 std::string BinlogServer::setting_advice(const std::string& assignment) const {
@@ -134,13 +138,13 @@ std::string BinlogServer::setting_advice(const std::string& assignment) const {
 
 Finding BinlogServer::rights_finding() {
   std::string global;
-  for (const std::vector<std::string>& grant : ask("SHOW GRANTS"))
+  for (const std::vector<std::string>& grant : query_unprepared("SHOW GRANTS"))
     if (const std::size_t end = grant.at(0).find(" ON *.* "); end != std::string::npos)
       global += grant[0].substr(0, end);
   const auto has = [&](const char* right) { return global.find(right) != std::string::npos; };
   const bool may_read = has("ALL PRIVILEGES") || ((has("REPLICATION SLAVE") || has("REPLICATION REPLICA")) &&
                                                   (has("REPLICATION CLIENT") || has("BINLOG MONITOR") || has("SUPER")));
-  std::string account = "'" + ask("SELECT CURRENT_USER()").at(0).at(0) + "'";
+  std::string account = "'" + query_unprepared("SELECT CURRENT_USER()").at(0).at(0) + "'";
   account.replace(account.rfind('@'), 1, "'@'");
   return requirement(may_read, "log-rights", account + (may_read ? " may" : " may not") + " read the binary log",
                      "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO " + account);
@@ -157,12 +161,12 @@ std::vector<Finding> BinlogServer::requirements() {
       setting("log-image", "binlog_row_image", variable("binlog_row_image") == "FULL_NODUP" ? "FULL_NODUP" : "FULL",
               setting_advice("binlog_row_image = 'FULL'") + reconnect),
       rights_finding()};
-  if (!logs_applied() && (variable("read_only") != "OFF" || variable("wsrep_on") == "ON"))
+  if (!logs_replicated_writes() && (variable("read_only") != "OFF" || variable("wsrep_on") == "ON"))
     findings.push_back(
         requirement(false, "log-replica", "the server's log lacks what it gets from other servers",
                     "put log_slave_updates into its configuration and restart it, or follow the primary"));
   if (findings.front().level != Finding::Level::ok || findings[3].level != Finding::Level::ok) return findings;
-  const std::string database = ask("SELECT DATABASE()").at(0).at(0);
+  const std::string database = query_unprepared("SELECT DATABASE()").at(0).at(0);
   const std::vector<std::string> status = log_status().at(0);
   if ((!status.at(2).empty() && !has_word(status[2], database)) || has_word(status.at(3), database))
     findings.push_back(
@@ -202,7 +206,7 @@ std::vector<Finding> BinlogServer::advice() {
 
 std::vector<BinlogServer::File> BinlogServer::files() {
   std::vector<File> all;
-  for (const std::vector<std::string>& file : ask("SHOW BINARY LOGS"))
+  for (const std::vector<std::string>& file : query_unprepared("SHOW BINARY LOGS"))
     all.push_back({file.at(0), detail::parse_number<std::uint64_t>(file.at(1)).value_or(0)});
   if (all.empty()) throw StorageError(ErrorCode::unavailable, "the server lists no binary log");
   return all;
@@ -223,43 +227,46 @@ std::vector<BinlogServer::File> BinlogServer::files_from(std::string_view name) 
 
 Timestamp BinlogServer::now() {
   // Unlike UNIX_TIMESTAMP(NOW()), this does not pass through the session's zone.
-  const Rows micros = ask("SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))");
+  const Rows micros = query_unprepared("SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))");
   return Timestamp{Duration{detail::parse_number<std::int64_t>(micros.at(0).at(0)).value_or(0)}};
 }
 
 GtidSet BinlogServer::gtids_before(const std::string& file) {
   const std::string name = backends::enclosed(file, '\'');
-  if (is_mariadb_) return GtidSet::parse(ask("SELECT BINLOG_GTID_POS(" + name + ", 4)").at(0).at(0));
-  const Rows first = ask("SHOW BINLOG EVENTS IN " + name + " LIMIT 1, 1");
+  if (is_mariadb_) return GtidSet::parse(query_unprepared("SELECT BINLOG_GTID_POS(" + name + ", 4)").at(0).at(0));
+  const Rows first = query_unprepared("SHOW BINLOG EVENTS IN " + name + " LIMIT 1, 1");
   // GTIDs that a restore has added to gtid_purged stand in no file.
-  return without(purged() + "," + (first.empty() || first[0].at(2) != "Previous_gtids" ? "" : first[0].at(5)), "");
+  return subtract_gtids(purged() + "," + (first.empty() || first[0].at(2) != "Previous_gtids" ? "" : first[0].at(5)),
+                        "");
 }
 
 BinlogServer::Rows BinlogServer::events(const std::string& file, const std::string& offset) {
-  return ask("SHOW BINLOG EVENTS IN " + backends::enclosed(file, '\'') + " FROM " + offset + " LIMIT 10000");
+  return query_unprepared("SHOW BINLOG EVENTS IN " + backends::enclosed(file, '\'') + " FROM " + offset +
+                          " LIMIT 10000");
 }
 
-std::string BinlogServer::lacking(const GtidSet& gtids) {
+std::string BinlogServer::unexecuted_gtids(const GtidSet& gtids) {
   if (is_mariadb_) return {};
-  return ask("SELECT GTID_SUBTRACT(" + backends::enclosed(gtids.text(), '\'') + ", @@global.gtid_executed)")
+  return query_unprepared("SELECT GTID_SUBTRACT(" + backends::enclosed(gtids.text(), '\'') +
+                          ", @@global.gtid_executed)")
       .at(0)
       .at(0);
 }
 
-GtidSet BinlogServer::without(const std::string& gtids, const std::string& others) {
+GtidSet BinlogServer::subtract_gtids(const std::string& gtids, const std::string& others) {
   const std::string sets = backends::enclosed(gtids, '\'') + ", " + backends::enclosed(others, '\'');
-  return GtidSet::parse(ask("SELECT GTID_SUBTRACT(" + sets + ")").at(0).at(0));
+  return GtidSet::parse(query_unprepared("SELECT GTID_SUBTRACT(" + sets + ")").at(0).at(0));
 }
 
 BinlogPlace BinlogServer::log_end() {
   const std::vector<std::string> status = log_status().at(0);
   return {status.at(0), detail::parse_number<std::uint32_t>(status.at(1)).value_or(UINT32_MAX), 0, has_gtids(),
-          GtidSet::parse(is_mariadb_ ? ask("SELECT @@global.gtid_binlog_pos").at(0).at(0) : status.at(4))};
+          GtidSet::parse(is_mariadb_ ? query_unprepared("SELECT @@global.gtid_binlog_pos").at(0).at(0) : status.at(4))};
 }
 
 BinlogServer::Rows BinlogServer::prepared() {
   try {
-    return ask("XA RECOVER");
+    return query_unprepared("XA RECOVER");
   } catch (const ServerError& error) {
     if (constexpr unsigned kXaError = 1401; error.number() != kXaError && !error.traits().lacks_right) throw;
     return {};

@@ -45,11 +45,11 @@ class BinlogServer {
   [[nodiscard]] BinlogPlace log_end();
   /// Returns some of the events from that offset on, as SHOW BINLOG EVENTS does.
   [[nodiscard]] Rows events(const std::string& file, const std::string& offset);
-  /// The next three work on MySQL's GTID sets. lacking() returns those of `gtids` that the server has not executed, and
-  /// always an empty text on MariaDB.
-  [[nodiscard]] std::string lacking(const GtidSet& gtids);
-  [[nodiscard]] std::string purged() { return ask("SELECT @@global.gtid_purged").at(0).at(0); }
-  [[nodiscard]] GtidSet without(const std::string& gtids, const std::string& others);
+  /// The next three work on MySQL's GTID sets. unexecuted_gtids() returns those of `gtids` that the server has not
+  /// executed, and always an empty text on MariaDB.
+  [[nodiscard]] std::string unexecuted_gtids(const GtidSet& gtids);
+  [[nodiscard]] std::string purged() { return query_unprepared("SELECT @@global.gtid_purged").at(0).at(0); }
+  [[nodiscard]] GtidSet subtract_gtids(const std::string& gtids, const std::string& others);
 
   /// Returns whether XA RECOVER lists a transaction. It is false too if this account may not run that statement.
   [[nodiscard]] bool has_prepared_transactions() { return !prepared().empty(); }
@@ -65,13 +65,13 @@ class BinlogServer {
   enum class Replication { unknown, none, stopped, running };
 
   /// Runs a statement that can't be prepared. NULL comes as an empty text. `names` gets those of the columns.
-  [[nodiscard]] Rows ask(const std::string& sql, std::vector<std::string>* names = nullptr);
+  [[nodiscard]] Rows query_unprepared(const std::string& sql, std::vector<std::string>* names = nullptr);
   [[nodiscard]] std::pair<std::string, std::string> lock_names() const;
   [[nodiscard]] Rows log_status();
   [[nodiscard]] Rows prepared();
   [[nodiscard]] Replication replication();
   [[nodiscard]] Replication membership();
-  [[nodiscard]] bool logs_applied() const;
+  [[nodiscard]] bool logs_replicated_writes() const;
   [[nodiscard]] std::string setting_advice(const std::string& assignment) const;
   [[nodiscard]] Finding rights_finding();
 

@@ -1,3 +1,7 @@
+// Works out what an SQL statement in a MySQL binary log means for the followed tables, such as a rename or a change of
+// columns. The log has all DDL as text. This code only scans for keywords and names, and does not parse the whole
+// statement.
+
 #include "mysql/log/binlog_statements.hpp"
 
 #include <algorithm>
@@ -205,7 +209,7 @@ bool begins_two_bytes(std::uint64_t collation, unsigned char byte) {
 
 // Each variable is a code and a value whose length only the code tells. Both servers write these five first.
 Quoting Quoting::of_status(std::string_view variables) {
-  enum Code : std::uint8_t { flags = 0, sql_mode = 1, auto_increment = 3, charset = 4, catalog = 6 };
+  enum StatusVariableCode : std::uint8_t { flags = 0, sql_mode = 1, auto_increment = 3, charset = 4, catalog = 6 };
   constexpr std::uint64_t kAnsiQuotes = 1U << 2U;
   constexpr std::uint64_t kNoBackslashEscapes = 1U << 20U;
   Quoting quoting;

@@ -28,9 +28,9 @@ struct FollowedTable {
 
   /// What a statement has done to a name that is followed. The names are DATABASE.TABLE.
   struct Change {
-    std::string before;  ///< The followed name that the table has had last, or empty if it had none.
-    std::string after;   ///< It is empty if the table was dropped.
-    bool has_strayed;    ///< The table got rows in between, under a name outside the pattern.
+    std::string before;             ///< The followed name that the table has had last, or empty if it had none.
+    std::string after;              ///< It is empty if the table was dropped.
+    bool got_rows_outside_pattern;  ///< The table got rows in between, under a name outside the pattern.
   };
 
   /// Returns whether this table is followed. A shard that is renamed out of its pattern is not, because it may now be

@@ -1,3 +1,6 @@
+// Implements BinlogStream, which receives the events of a MySQL or MariaDB binary log as a replica does. A thread
+// fetches them into a buffer, from which the reader takes them.
+
 #include "mysql/log/binlog_stream.hpp"
 
 #include <fcntl.h>
@@ -27,9 +30,9 @@ unsigned random_server_id() { return std::random_device{}() | 0x80000000U; }
 #ifdef MARIADB_PACKAGE_VERSION
 
 /// Connector/C knows nothing of MySQL's GTIDs, and mariadb_rpl_fetch() fails on MySQL's compressed transactions.
-class BinlogStream::Dump {
+class BinlogStream::DumpRequest {
  public:
-  Dump(MYSQL* mysql, const std::string& file, std::uint32_t offset, const std::string& gtids) : mysql_(mysql) {
+  DumpRequest(MYSQL* mysql, const std::string& file, std::uint32_t offset, const std::string& gtids) : mysql_(mysql) {
     gtids.empty() ? ask_by_file(file, offset) : ask_by_gtids(gtids);
   }
 
@@ -68,9 +71,9 @@ class BinlogStream::Dump {
 
 #else
 
-class BinlogStream::Dump {
+class BinlogStream::DumpRequest {
  public:
-  Dump(MYSQL* mysql, const std::string& file, std::uint32_t offset, std::string gtids) : mysql_(mysql) {
+  DumpRequest(MYSQL* mysql, const std::string& file, std::uint32_t offset, std::string gtids) : mysql_(mysql) {
     request_.file_name = file.c_str();
     request_.file_name_length = file.size();
     request_.start_position = offset;
@@ -103,8 +106,9 @@ BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start
       ", @source_heartbeat_period = " + period + ", @mariadb_slave_capability = 4, net_write_timeout = 3600");
   const bool by_state = start.has_gtids && is_mariadb(connection_.handle());
   if (by_state) connection_.execute("SET @slave_connect_state = " + backends::enclosed(start.gtids.text(), '\''));
-  dump_ = start.has_gtids ? std::make_unique<Dump>(connection_.handle(), "", 4, by_state ? "" : start.gtids.encoded())
-                          : std::make_unique<Dump>(connection_.handle(), start.file, start.offset, "");
+  dump_ = start.has_gtids
+              ? std::make_unique<DumpRequest>(connection_.handle(), "", 4, by_state ? "" : start.gtids.encoded())
+              : std::make_unique<DumpRequest>(connection_.handle(), start.file, start.offset, "");
   socket_ = ::fcntl(connection_.handle()->net.fd, F_DUPFD_CLOEXEC, 0);
   thread_ = detail::start_thread([this] { fetch_all(); });
 }
@@ -126,11 +130,11 @@ void BinlogStream::fetch_all() noexcept {
       const std::string_view packet = dump_->fetch();
       if (!packet.starts_with('\0')) throw_error(kLostConnection, "read the binary log", "the server has ended it");
       std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return is_stopped_ || fetched_.size() < kMostFetched; });
+      changed_.wait(lock, [this] { return is_stopped_ || fetched_buffer_.size() < kMostFetched; });
       if (is_stopped_) break;
-      const bool is_first = fetched_.empty();
-      logs::append_little_endian(fetched_, packet.size() - 1, 4);
-      fetched_ += packet.substr(1);
+      const bool is_first = fetched_buffer_.empty();
+      logs::append_little_endian(fetched_buffer_, packet.size() - 1, 4);
+      fetched_buffer_ += packet.substr(1);
       lock.unlock();
       if (is_first) changed_.notify_all();
     }
@@ -144,16 +148,16 @@ void BinlogStream::fetch_all() noexcept {
 
 std::optional<std::string_view> BinlogStream::next(Duration wait) {
   if (unread_.empty()) {
-    taken_.clear();
-    if (taken_.capacity() > 8 * kMostFetched) taken_.shrink_to_fit();
+    consuming_buffer_.clear();
+    if (consuming_buffer_.capacity() > 8 * kMostFetched) consuming_buffer_.shrink_to_fit();
     std::unique_lock lock(mutex_);
-    if (wait > Duration{0}) changed_.wait_for(lock, wait, [this] { return !fetched_.empty() || error_; });
-    if (fetched_.empty() && error_) std::rethrow_exception(error_);
-    if (fetched_.empty()) return std::nullopt;
-    taken_.swap(fetched_);
+    if (wait > Duration{0}) changed_.wait_for(lock, wait, [this] { return !fetched_buffer_.empty() || error_; });
+    if (fetched_buffer_.empty() && error_) std::rethrow_exception(error_);
+    if (fetched_buffer_.empty()) return std::nullopt;
+    consuming_buffer_.swap(fetched_buffer_);
     lock.unlock();
     changed_.notify_all();
-    unread_ = logs::ByteReader(taken_);
+    unread_ = logs::ByteReader(consuming_buffer_);
   }
   return unread_.bytes(unread_.little_endian(4));
 }

@@ -24,18 +24,18 @@ class BinlogStream {
   [[nodiscard]] std::optional<std::string_view> next(Duration wait);
 
  private:
-  class Dump;
+  class DumpRequest;
   void fetch_all() noexcept;
 
   Connection connection_;
   int socket_{-1};  ///< The socket is a duplicate, since a library closes its own at an error.
-  std::unique_ptr<Dump> dump_;
-  std::string taken_;
-  logs::ByteReader unread_{{}};  ///< The rest of taken_.
+  std::unique_ptr<DumpRequest> dump_;
+  std::string consuming_buffer_;
+  logs::ByteReader unread_{{}};  ///< The rest of consuming_buffer_.
 
   std::mutex mutex_;  ///< The mutex guards the members below.
   std::condition_variable changed_;
-  std::string fetched_;  ///< Events, each behind its length.
+  std::string fetched_buffer_;  ///< Events, each behind its length.
   std::exception_ptr error_;
   bool is_stopped_{false};
   std::thread thread_;

@@ -1,3 +1,6 @@
+// Converts the binary values in a row of MySQL's binary log (numbers, times, enums and JSON) to the text that a SELECT
+// would show.
+
 #include "mysql/log/binlog_values.hpp"
 
 #include <arpa/inet.h>
@@ -107,14 +110,14 @@ std::string without_short_exponent(std::string_view scientific) {
 }
 
 template <class... Format>
-std::string chars_of(double number, Format... format) {
+std::string format_double(double number, Format... format) {
   if (!std::isfinite(number)) refuse_message("a number is not finite");
   std::array<char, 600> text{};
   return {text.data(), std::to_chars(text.data(), text.data() + text.size(), number, format...).ptr};
 }
 
 std::string double_text(double number) {
-  return without_short_exponent(chars_of(number, std::chars_format::scientific));
+  return without_short_exponent(format_double(number, std::chars_format::scientific));
 }
 
 std::string decimal_text(std::string_view raw, unsigned precision, unsigned scale) {
@@ -156,11 +159,13 @@ enum class JsonTag : std::uint8_t {
 class JsonPrinter {
  public:
   JsonPrinter(std::string& text, std::size_t document_size, JsonBlanks blanks)
-      : text_(text), longest_(text.size() + 16 * document_size + 100), blank_(blanks == JsonBlanks::none ? "" : " ") {}
+      : text_(text),
+        max_text_size_(text.size() + 16 * document_size + 100),
+        space_after_separator_(blanks == JsonBlanks::none ? "" : " ") {}
 
   void print(JsonTag tag, ByteReader value, int depth) {
     // The server stops at 100 levels. Entries that share their value could make a few bytes print without end.
-    if (depth > 200 || text_.size() > longest_) refuse_message("a JSON value refers to itself");
+    if (depth > 200 || text_.size() > max_text_size_) refuse_message("a JSON value refers to itself");
     if (tag <= JsonTag::large_array) return print_container(tag, value, depth);
     if (tag == JsonTag::string) return print_string(counted_bytes(value));
     if (tag == JsonTag::opaque) return print_opaque(value);
@@ -238,11 +243,11 @@ class JsonPrinter {
     ByteReader keys(head.bytes(is_object ? count * (width + 2) : 0));
     text_ += is_object ? '{' : '[';
     for (std::uint64_t at = 0; at < count; ++at) {
-      if (at > 0) text_.append(",").append(blank_);
+      if (at > 0) text_.append(",").append(space_after_separator_);
       if (is_object) {
         ByteReader key = at_offset(keys.little_endian(width));
         print_string(key.bytes(keys.little_endian(2)));
-        text_.append(":").append(blank_);
+        text_.append(":").append(space_after_separator_);
       }
       const auto inner = static_cast<JsonTag>(head.byte());
       ByteReader entry(head.bytes(width));
@@ -253,8 +258,8 @@ class JsonPrinter {
   }
 
   std::string& text_;
-  const std::size_t longest_;
-  const std::string_view blank_;
+  const std::size_t max_text_size_;
+  const std::string_view space_after_separator_;
 };
 
 }  // namespace
@@ -324,8 +329,9 @@ std::string ValueFormat::number_text(std::string_view raw) const {
     const bool is_single = image_.type == LogType::single_float;
     const double number =
         is_single ? std::bit_cast<float>(static_cast<std::uint32_t>(bits)) : std::bit_cast<double>(bits);
-    if (image_.precision != 0) return chars_of(number, std::chars_format::fixed, static_cast<int>(image_.scale));
-    return is_single ? without_short_exponent(chars_of(number, std::chars_format::scientific, 5)) : double_text(number);
+    if (image_.precision != 0) return format_double(number, std::chars_format::fixed, static_cast<int>(image_.scale));
+    return is_single ? without_short_exponent(format_double(number, std::chars_format::scientific, 5))
+                     : double_text(number);
   }
   if (declared_.find("unsigned") != std::string::npos)
     return padded_number(bits, declared_.ends_with("zerofill") ? width_ : 0);

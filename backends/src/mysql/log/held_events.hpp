@@ -18,34 +18,35 @@ class HeldEvents {
  public:
   static constexpr std::size_t kMostInMemory = std::size_t{512} << 10U;
 
-  [[nodiscard]] std::uint64_t size() const noexcept { return in_file_ + newest_.size(); }
+  [[nodiscard]] std::uint64_t size() const noexcept { return spilled_bytes_ + memory_buffer_.size(); }
 
   void add(std::string_view event) {
-    if (newest_.size() >= kMostInMemory) {
+    if (memory_buffer_.size() >= kMostInMemory) {
       if (!file_) file_.reset(detail::open_temporary_stream());
-      require(file_ && seek(in_file_) && std::fwrite(newest_.data(), newest_.size(), 1, file_.get()) == 1);
-      in_file_ += newest_.size();
-      newest_.clear();
+      require(file_ && seek(spilled_bytes_) &&
+              std::fwrite(memory_buffer_.data(), memory_buffer_.size(), 1, file_.get()) == 1);
+      spilled_bytes_ += memory_buffer_.size();
+      memory_buffer_.clear();
     }
-    logs::append_little_endian(newest_, event.size(), 4);
-    newest_ += event;
+    logs::append_little_endian(memory_buffer_, event.size(), 4);
+    memory_buffer_ += event;
   }
 
   /// Drops what was added since size() had that value.
-  void cut_to(std::uint64_t earlier) {
-    newest_.resize(static_cast<std::size_t>(std::clamp(earlier, in_file_, size()) - in_file_));
-    in_file_ = std::min(in_file_, earlier);
+  void truncate_to(std::uint64_t earlier) {
+    memory_buffer_.resize(static_cast<std::size_t>(std::clamp(earlier, spilled_bytes_, size()) - spilled_bytes_));
+    spilled_bytes_ = std::min(spilled_bytes_, earlier);
   }
 
   /// The event is valid until the next call. At the end it returns nullopt, and the object is empty again.
   [[nodiscard]] std::optional<std::string_view> next() {
-    if (read_ < size()) return bytes(static_cast<std::size_t>(ByteReader(bytes(4)).little_endian(4)));
+    if (read_offset_ < size()) return bytes(static_cast<std::size_t>(ByteReader(bytes(4)).little_endian(4)));
     *this = {};
     return std::nullopt;
   }
 
  private:
-  struct Close {
+  struct FileCloser {
     void operator()(std::FILE* file) const noexcept { (void)std::fclose(file); }
   };
 
@@ -59,18 +60,19 @@ class HeldEvents {
   }
 
   std::string_view bytes(std::size_t count) {
-    const std::uint64_t from = std::exchange(read_, read_ + count);
-    if (from >= in_file_) return std::string_view(newest_).substr(static_cast<std::size_t>(from - in_file_), count);
-    read_back_.resize(count);
-    require((from > 0 || seek(0)) && std::fread(read_back_.data(), count, 1, file_.get()) == 1);
-    return read_back_;
+    const std::uint64_t from = std::exchange(read_offset_, read_offset_ + count);
+    if (from >= spilled_bytes_)
+      return std::string_view(memory_buffer_).substr(static_cast<std::size_t>(from - spilled_bytes_), count);
+    file_read_buffer_.resize(count);
+    require((from > 0 || seek(0)) && std::fread(file_read_buffer_.data(), count, 1, file_.get()) == 1);
+    return file_read_buffer_;
   }
 
-  std::unique_ptr<std::FILE, Close> file_;
-  std::uint64_t in_file_{0};
-  std::uint64_t read_{0};
-  std::string newest_;
-  std::string read_back_;
+  std::unique_ptr<std::FILE, FileCloser> file_;
+  std::uint64_t spilled_bytes_{0};
+  std::uint64_t read_offset_{0};
+  std::string memory_buffer_;
+  std::string file_read_buffer_;
 };
 
 }  // namespace waybill::mysql

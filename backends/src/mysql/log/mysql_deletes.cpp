@@ -18,7 +18,7 @@ std::uint64_t hash_of_row(const std::string& table, const std::string& key) { re
 }  // namespace
 
 void MysqlReader::take_deletes(EventType type, std::string_view body, Timestamp time) {
-  Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
+  Decoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
   if (!position_.suspended.contains(decoder.name))
     note_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.images}, time, false);
 }
@@ -35,9 +35,9 @@ void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImage
     logs::MappedRow row = table.row_of(values, time, position_.generation);
     const bool is_early = !is_whole || row.due > time;
     if (!is_early && table.is_event(values)) continue;
-    const std::uint64_t hash = hash_of_row(table.name(), table.key_words(values));
-    if (!is_ahead || deleted_.size() <= kMostDeletions || sought_rows_.contains(hash))
-      deleted_[hash] = std::max(deleted_[hash], time);
+    const std::uint64_t hash = hash_of_row(table.name(), table.key_as_words(values));
+    if (!is_ahead || deletion_times_.size() <= kMostDeletions || sought_rows_.contains(hash))
+      deletion_times_[hash] = std::max(deletion_times_[hash], time);
     row.is_numbered_by_key = row.is_numbered_by_key || !is_whole;
     if (is_early && !is_ahead) add_deleted_row(table, values, row);
   }
@@ -45,16 +45,17 @@ void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImage
 
 // This runs between two batches, so each forgotten deletion has either been used already or can be read again.
 void MysqlReader::forget_deletes_if_many() {
-  if (deleted_.size() <= kMostDeletions) return;
-  deleted_.clear();
+  if (deletion_times_.size() <= kMostDeletions) return;
+  deletion_times_.clear();
   deletes_read_to_.reset();
 }
 
 // A key may have been used before, so only a deletion since the row was written counts.
 std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) {
   const auto is_deleted = [&](const logs::RowLookupResult& row) {
-    const auto found = deleted_.find(hash_of_row(row.table, row.key));
-    return found != deleted_.end() && found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded.written);
+    const auto found = deletion_times_.find(hash_of_row(row.table, row.key));
+    return found != deletion_times_.end() &&
+           found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded.written);
   };
   if (has_new && !std::ranges::all_of(missing, is_deleted)) {
     sought_rows_.clear();
@@ -66,9 +67,9 @@ std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResul
     try {
       read_deletes_ahead(from);
     } catch (const ServerError& error) {
-      if (dump_end_of(error) == DumpEnd::other) throw;
+      if (dump_end_of(error) == DumpEndReason::other) throw;
       // Part of the log is gone. The main stream reports that gap when it gets there.
-      if (dump_end_of(error) == DumpEnd::purged) read_deletes_ahead({history_.log_start()});
+      if (dump_end_of(error) == DumpEndReason::purged) read_deletes_ahead({history_.log_start()});
     }
   }
   std::vector<bool> answers;
@@ -112,7 +113,7 @@ void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
     note_deletes(table, decoder, {type, body, decoder.images}, time, true);
   };
   deletes_read_to_ = history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, take_rows});
-  if (deleted_.size() > kMostDeletions) deletes_read_to_.reset();
+  if (deletion_times_.size() > kMostDeletions) deletes_read_to_.reset();
 }
 
 }  // namespace waybill::mysql

@@ -32,7 +32,7 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
 
   [[nodiscard]] std::vector<std::string> remove() const override {
     Connection connection(login_);
-    if (!BinlogServer(connection, options_).take_lock()) refuse_removal();
+    if (!BinlogServer(connection, options_).take_lock()) throw_removal_while_in_use();
     std::string place = logs::PositionRecord(connection, options_, log_server().record).forget();
     return place.empty() ? std::vector<std::string>{} : std::vector{std::move(place)};
   }
@@ -47,7 +47,7 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
   }
 
  private:
-  void examine(std::vector<Finding>& findings) const override {
+  void add_doctor_findings(std::vector<Finding>& findings) const override {
     Connection connection(login_);
     BinlogServer server(connection, options_);
     findings = server.requirements();

@@ -1,3 +1,6 @@
+// Implements MysqlReader, which streams the binary log of MySQL or MariaDB and decodes the rows that were inserted into
+// the followed tables. mysql_start.cpp finds the place at which it starts.
+
 #include "mysql/log/mysql_reader.hpp"
 
 #include "common/text_lists.hpp"
@@ -54,14 +57,14 @@ const logs::LogReader::Server& log_server() {
   return kServer;
 }
 
-Recoder::Recoder(Statements& statements, const logs::Column& column)
+Utf8Converter::Utf8Converter(Statements& statements, const logs::Column& column)
     : statements_(&statements), charset_(charset_of(column)) {
   const bool has_labels = column.type.starts_with("enum") || column.type.starts_with("set");
   if (charset_.starts_with("utf8") || charset_ == "ascii" || has_labels) charset_.clear();
   keeps_ascii_ = !charset_.starts_with("utf") && charset_ != "ucs2" && charset_ != "swe7";
 }
 
-std::string_view Recoder::utf8(std::string_view text) {
+std::string_view Utf8Converter::utf8(std::string_view text) {
   const auto is_ascii = [](unsigned char c) { return c < 0x80; };
   if (charset_.empty() || (keeps_ascii_ && std::all_of(text.begin(), text.end(), is_ascii))) return text;
   const std::string digits = backends::hex_digits_of(text);
@@ -96,7 +99,7 @@ FollowedTable MysqlReader::followed() {
 }
 
 void MysqlReader::open_stream() {
-  by_id_.clear();
+  decoders_by_table_id_.clear();
   decoders_.clear();
   parser_.emplace(static_cast<Handler&>(*this), followed(), start_.place, server_.log_end());
   stream_.emplace(login_, start_.asked());
@@ -105,14 +108,14 @@ void MysqlReader::open_stream() {
 BinlogStart MysqlReader::reached() const { return parser_ ? BinlogStart{parser_->place(), start_.by_file} : start_; }
 
 bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
-  const DumpEnd end = dump_end_of(error);
-  if (end != DumpEnd::purged && end != DumpEnd::anonymous) throw;
+  const DumpEndReason end = dump_end_of(error);
+  if (end != DumpEndReason::purged && end != DumpEndReason::anonymous) throw;
   (void)update_position();
   const BinlogPlace place = reached().place;
   parser_.reset();
   stream_.reset();
   forget_order_of_columns();
-  if (end == DumpEnd::anonymous) {
+  if (end == DumpEndReason::anonymous) {
     start_ = {history_.skip_anonymous_transactions(place, followed())};
     open_stream();
     return true;
@@ -133,9 +136,9 @@ void MysqlReader::take_table_map(const TableName& logged, std::string_view body)
   Decoder& decoder = decoders_[name];
   decoder.name = name;
   // A table gets a new id whenever the server opens it again.
-  if (by_id_.size() > 2 * decoders_.size() + 100)
-    std::erase_if(by_id_, [&](const auto& one) { return one.second == &decoder; });
-  by_id_[logged.id] = &decoder;
+  if (decoders_by_table_id_.size() > 2 * decoders_.size() + 100)
+    std::erase_if(decoders_by_table_id_, [&](const auto& one) { return one.second == &decoder; });
+  decoders_by_table_id_[logged.id] = &decoder;
   if (position_.suspended.contains(name)) return decoder.map.clear();
   if (!name.empty() && position_.members.try_emplace(name).second) mark_unverified(name);
   if (body == decoder.map && !position_.shapes[name].may_be_altered) return;
@@ -185,7 +188,7 @@ void MysqlReader::Decoder::decode(const logs::LogTable& table, std::vector<logs:
 
 void MysqlReader::take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) {
   begin_rows(transaction, time);
-  Decoder& decoder = *by_id_.at(ByteReader(body).little_endian(6));
+  Decoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
   if (position_.suspended.contains(decoder.name)) return;
   logs::LogTable& table = tables_.at(decoder.name);
   RowImages rows(type, body, decoder.images);
@@ -234,7 +237,7 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
 void MysqlReader::take_name_change(const FollowedTable::Change& change) {
   const std::string& before = change.before;
   const std::string& after = change.after;
-  if (change.has_strayed && !position_.suspended.contains(before)) report_stray_rows(after);
+  if (change.got_rows_outside_pattern && !position_.suspended.contains(before)) report_stray_rows(after);
   if (tables_.pattern().empty()) return;
   if (after.empty()) return forget_table(before);
   if (!before.empty()) return follow_rename(before, after);
@@ -264,14 +267,14 @@ void MysqlReader::take_opaque_write(const std::set<Action>& actions, const std::
 // If the log expired with only the record's own write unread, the next start would report a gap. So the reader reads
 // past that write. That helps only if a store keeps the position, since the record can't point past its own write.
 bool MysqlReader::target_end_of_log() {
-  if (keeper_ == PositionKeeper::log || !keeps_record_) return false;
+  if (position_keeper_ == PositionKeeper::log || !keeps_record_) return false;
   parser_->set_target_end(server_.log_end());
   return true;
 }
 
 Timestamp MysqlReader::query_end_of_log() {
   forget_deletes_if_many();
-  unread_ = server_.files_from(parser_ ? parser_->received().first : start_.place.file);
+  unread_files_ = server_.files_from(parser_ ? parser_->received().first : start_.place.file);
   return server_.now();
 }
 
@@ -279,7 +282,7 @@ LogLag MysqlReader::lag() const {
   if (!parser_) return {.is_behind = true};
   const auto [file, offset] = parser_->received();
   std::uint64_t bytes = 0;
-  for (const BinlogServer::File& one : unread_) {
+  for (const BinlogServer::File& one : unread_files_) {
     if (one.name == file) bytes += one.size - std::min<std::uint64_t>(one.size, offset);
     if (std::pair(one.name.size(), std::string_view(one.name)) > std::pair(file.size(), file)) bytes += one.size;
   }

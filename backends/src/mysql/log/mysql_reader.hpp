@@ -11,9 +11,9 @@ namespace waybill::mysql {
 [[nodiscard]] const logs::LogReader::Server& log_server();
 
 /// Turns the texts of one column into UTF-8. The server does that, since it alone knows its character sets exactly.
-class Recoder {
+class Utf8Converter {
  public:
-  Recoder(Statements& statements, const logs::Column& column);
+  Utf8Converter(Statements& statements, const logs::Column& column);
   /// The result is valid until the next call.
   std::string_view utf8(std::string_view text);
 
@@ -38,7 +38,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
 
   void renew() override;
   std::unique_ptr<ILogReader> reopen() override {
-    return std::make_unique<MysqlReader>(login_, options_, keeper_, connection_);
+    return std::make_unique<MysqlReader>(login_, options_, position_keeper_, connection_);
   }
 
  private:
@@ -48,7 +48,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
     std::string map{};   ///< The table map that the members below are made for.
     std::vector<ColumnImage> images{};
     std::vector<ValueFormat> formats{};
-    std::vector<Recoder> recoders{};
+    std::vector<Utf8Converter> recoders{};
 
     /// Turns the values that the table needs into those that SELECT shows.
     void decode(const logs::LogTable& table, std::vector<logs::Value>& values);
@@ -86,7 +86,7 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   void read_deletes_ahead(const BinlogStart& from);
   [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) override;
   void forget_deletes_if_many();
-  [[nodiscard]] bool can_look_up() const override { return !is_behind_; }
+  [[nodiscard]] bool can_look_up() const override { return !is_replica_behind_position_; }
 
   [[nodiscard]] Timestamp server_now() override { return server_.now(); }
   [[nodiscard]] bool is_in_transaction() const override { return parser_->is_in_transaction(); }
@@ -104,19 +104,20 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   BinlogHistory history_{login_, server_};
   StoredPrograms programs_{connection_->statements()};
   const bool was_read_only_;
-  bool is_behind_{false};  ///< The server is a replica that lacks some of what was read.
+  bool is_replica_behind_position_{false};  ///< The server is a replica that lacks some of what was read.
   bool has_warned_of_statements_{false};
   BinlogStart start_;
   std::optional<BinlogStream> stream_;
   std::optional<BinlogParser> parser_;
   /// The files that were not read to their end at the last query_end_of_log().
-  std::vector<BinlogServer::File> unread_;
+  std::vector<BinlogServer::File> unread_files_;
   std::map<std::string, Decoder> decoders_;
-  std::map<std::uint64_t, Decoder*> by_id_;  ///< By the ids of the last table maps.
+  std::map<std::uint64_t, Decoder*> decoders_by_table_id_;  ///< By the ids of the last table maps.
   std::vector<logs::Value> values_;
   /// When delayed rows were deleted, by the hashes of their tables and keys.
-  std::unordered_map<std::uint64_t, Timestamp> deleted_;
-  std::optional<BinlogPlace> deletes_read_to_;     ///< deleted_ has the deletions from the parser's place up to here.
+  std::unordered_map<std::uint64_t, Timestamp> deletion_times_;
+  std::optional<BinlogPlace>
+      deletes_read_to_;  ///< deletion_times_ has the deletions from the parser's place up to here.
   std::unordered_set<std::uint64_t> sought_rows_;  ///< The rows for which the log is being read ahead.
   Duration recorded_at_{steady_time()};
 };

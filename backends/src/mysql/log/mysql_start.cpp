@@ -49,9 +49,10 @@ void MysqlReader::locate() {
   position_.node = server_.node();
   // Writing the record on a writable replica would give it a transaction that its primary lacks. A source with a
   // durable store can do without the record.
-  const bool spares_replica = keeper_ == PositionKeeper::caller && record_.is_in_database() && server_.is_replica();
+  const bool spares_replica =
+      position_keeper_ == PositionKeeper::caller && record_.is_in_database() && server_.is_replica();
   const std::string refusal = register_reader(spares_replica ? "the server is a replica" : "");
-  if (!refusal.empty() && keeper_ == PositionKeeper::log) refuse_without_record(refusal);
+  if (!refusal.empty() && position_keeper_ == PositionKeeper::log) refuse_without_record(refusal);
   note_trouble();
   record_members();
   if (begins_at_end) return begin_at_end();
@@ -70,19 +71,19 @@ void MysqlReader::record_members() {
 }
 
 void MysqlReader::require_no_reader_on_other_node() {
-  if (server_.has_other_primaries() && recorded_ && !recorded_->reader.empty() && recorded_->reader != feed_.reader &&
-      SystemClock{}.now() - recorded_->written < kLongestSilence)
+  if (server_.has_other_primaries() && recorded_position_ && !recorded_position_->reader.empty() &&
+      recorded_position_->reader != feed_.reader && SystemClock{}.now() - recorded_position_->written < kLongestSilence)
     throw_log_in_use();
 }
 
 /// Clears `position_.at` if the reader is to begin at the end of the log.
 void MysqlReader::follow_position() {
   const BinlogHistory::Fit fit = history_.fit(position_);
-  if (!fit.misfit.empty()) return leave_other_history(fit);
-  if (fit.is_left_behind && !was_read_only_ && !feed_.adopts) refuse_other_server(kFormerPrimary);
+  if (!fit.mismatch_reason.empty()) return leave_other_history(fit);
+  if (fit.lacks_followed_servers_transactions && !was_read_only_ && !feed_.adopts) refuse_other_server(kFormerPrimary);
   start_ = fit.start;
-  is_behind_ = fit.lacks_commits && was_read_only_;
-  if (!fit.lacks_commits || is_behind_) return;
+  is_replica_behind_position_ = fit.lacks_commits && was_read_only_;
+  if (!fit.lacks_commits || is_replica_behind_position_) return;
   note_divergence();
   warn("the database has lost commits that were read, as by a restore or a failover");
 }
@@ -90,14 +91,14 @@ void MysqlReader::follow_position() {
 // Handles a position that does not belong to this server's log. A record that was restored with the database does
 // belong to it, so nothing is missed from there. Without such a record, the gap is filled from the table.
 void MysqlReader::leave_other_history(const BinlogHistory::Fit& fit) {
-  if (!fit.is_same_server && !is_same_database()) refuse_other_server(fit.misfit);
+  if (!fit.is_same_server && !is_same_database()) refuse_other_server(fit.mismatch_reason);
   // MariaDB's GTIDs do not reveal a former primary. But its record still names it, from the time when it was followed.
-  if (!fit.is_same_server && !feed_.adopts && recorded_ && !recorded_->node.empty() &&
-      recorded_->node == server_.node())
+  if (!fit.is_same_server && !feed_.adopts && recorded_position_ && !recorded_position_->node.empty() &&
+      recorded_position_->node == server_.node())
     refuse_other_server(kFormerPrimary);
-  if (recorded_ && !recorded_->at.empty() && !is_from_record_)
-    if (const BinlogHistory::Fit earlier = history_.fit(*recorded_); earlier.misfit.empty()) {
-      position_ = *recorded_;
+  if (recorded_position_ && !recorded_position_->at.empty() && !is_from_record_)
+    if (const BinlogHistory::Fit earlier = history_.fit(*recorded_position_); earlier.mismatch_reason.empty()) {
+      position_ = *recorded_position_;
       start_ = earlier.start;
       note_divergence();
       return warn(
@@ -105,7 +106,7 @@ void MysqlReader::leave_other_history(const BinlogHistory::Fit& fit) {
           "from the position that the database has recorded");
     }
   note_divergence();
-  recover_from_gap("the position does not fit the server: " + fit.misfit);
+  recover_from_gap("the position does not fit the server: " + fit.mismatch_reason);
   const std::optional<BinlogPlace> unread =
       fit.is_same_server ? history_.first_file_after(fit.start.place) : std::nullopt;
   if (!unread) return position_.at.clear();
@@ -143,14 +144,14 @@ void MysqlReader::begin_at_end() {
       open_snapshot(std::move(rows));
       locker->execute("UNLOCK TABLES");
       locker.reset();
-      start_ = {history_.dated(end)};
+      start_ = {history_.with_file_start_time(end)};
       return;
     }
   } catch (const ServerError& error) {
     if (!error.traits().lacks_right && error.code() != ErrorCode::busy) throw;
   }
   locker.reset();
-  start_ = {history_.dated(server_.log_end())};
+  start_ = {history_.with_file_start_time(server_.log_end())};
   if (tables_.pattern().empty()) require_table();
   if (!position_.reads_existing) return;
   server_.await_logged_transactions();
@@ -183,7 +184,7 @@ void MysqlReader::check_server() {
     throw StorageError(ErrorCode::unavailable,
                        std::string("the server has ") + (was_read_only_ ? "been promoted" : "become read-only"));
   note_trouble();
-  if (is_behind_) is_behind_ = !server_.lacking(start_.place.gtids).empty();
+  if (is_replica_behind_position_) is_replica_behind_position_ = !server_.unexecuted_gtids(start_.place.gtids).empty();
   renew_record();
 }
 
@@ -193,8 +194,8 @@ void MysqlReader::renew() {
 }
 
 void MysqlReader::renew_record() {
-  if (!server_.has_other_primaries() || !recorded_ || steady_time() - recorded_at_ < kRenewEvery) return;
-  write_position_record(*recorded_);
+  if (!server_.has_other_primaries() || !recorded_position_ || steady_time() - recorded_at_ < kRenewEvery) return;
+  write_position_record(*recorded_position_);
   recorded_at_ = steady_time();
 }
 

@@ -1,3 +1,6 @@
+// Searches the definitions of MySQL's triggers, stored routines and views for inserts into the followed tables. A write
+// that is logged as a statement does not show such inserts, so the reader must report that it may have missed them.
+
 #include "mysql/log/stored_programs.hpp"
 
 #include "waybill/limits.hpp"

@@ -1,3 +1,7 @@
+// Implements LoggedRelations, which decides to which followed table a row in PostgreSQL's log belongs. The log may name
+// a row by its partition or inheritance child, which may have been detached or dropped since. So the children of the
+// followed tables are saved in the reader's position.
+
 #include "postgres/log/logged_relations.hpp"
 
 #include "common/text_lists.hpp"
@@ -117,39 +121,39 @@ LoggedRelations::LoggedRelations(Statements& statements, const logs::LogOptions&
 void LoggedRelations::describe(Relation relation, const std::string& single) {
   const std::uint64_t oid = relation.oid;
   if (tables_.pattern().empty() && relation.name == single && std::exchange(position_.table_oid, oid) != oid) {
-    for (auto& one : described_) one.second.is_classified = false;
+    for (auto& one : described_relations_) one.second.is_classified = false;
     position_.last_bulk_removal =
         std::max(position_.last_bulk_removal, kServerEpoch + Duration{reader_.transaction.time});
   }
-  Described& known = described_[oid];
+  DescribedRelation& known = described_relations_[oid];
   if (known.relation != relation || !known.followed || known.followed->has_unknown_parent)
     known = {std::move(relation)};
 }
 
 void LoggedRelations::clear() {
-  described_.clear();
-  bound_.clear();
+  described_relations_.clear();
+  bound_columns_.clear();
 }
 
 bool LoggedRelations::is_table(std::uint64_t oid) const {
   if (tables_.pattern().empty()) return oid == position_.table_oid;
-  const auto found = described_.find(oid);
-  return found != described_.end() && !is_child(oid) && tables_.fits(found->second.relation.name);
+  const auto found = described_relations_.find(oid);
+  return found != described_relations_.end() && !is_child(oid) && tables_.fits(found->second.relation.name);
 }
 
 // A relation is classified at its first row, not at its description, because the server also describes partitions whose
 // rows it then logs under the name of their root.
-const LoggedRelations::Followed* LoggedRelations::of_row(std::uint64_t oid) {
-  const auto found = described_.find(oid);
-  if (found == described_.end()) logs::refuse_message("a row comes before the description of its table");
-  Described& one = found->second;
+const LoggedRelations::FollowedRelation* LoggedRelations::of_row(std::uint64_t oid) {
+  const auto found = described_relations_.find(oid);
+  if (found == described_relations_.end()) logs::refuse_message("a row comes before the description of its table");
+  DescribedRelation& one = found->second;
   if (!one.is_classified) {
     one.followed = classify(one.relation);
     one.is_classified = true;
   }
   if (!one.followed) return nullptr;
   // The children of one table may have their columns in different orders.
-  if (std::vector<Relation::Column>& bound = bound_[one.followed->name]; bound != one.relation.columns) {
+  if (std::vector<Relation::Column>& bound = bound_columns_[one.followed->name]; bound != one.relation.columns) {
     tables_.at(one.followed->name).bind(one.followed->columns);
     bound = one.relation.columns;
   }
@@ -158,7 +162,7 @@ const LoggedRelations::Followed* LoggedRelations::of_row(std::uint64_t oid) {
 
 std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) {
   const std::uint64_t oid = relation.oid;
-  const bool is_shard = !tables_.pattern().empty() && roots_.contains(oid);
+  const bool is_shard = !tables_.pattern().empty() && followed_table_oids_.contains(oid);
   if (!is_child(oid) && !is_shard && !lacks_column(relation)) {
     reader_.await_commit();
     refresh_children();
@@ -167,7 +171,7 @@ std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) 
 }
 
 // A partition's own name may match the pattern too, so its parent is looked for first.
-std::optional<LoggedRelations::Followed> LoggedRelations::classify(const Relation& relation) {
+std::optional<LoggedRelations::FollowedRelation> LoggedRelations::classify(const Relation& relation) {
   const bool is_single = tables_.pattern().empty();
   if (is_single && is_table(relation.oid)) return follow(relation, "");
   const auto is_suspended = [&](const std::string& name) {
@@ -177,13 +181,13 @@ std::optional<LoggedRelations::Followed> LoggedRelations::classify(const Relatio
   };
   if (const std::optional<std::string> parent = parent_of(relation)) {
     if (is_suspended(*parent)) return std::nullopt;
-    Followed followed = follow(relation, *parent);
+    FollowedRelation followed = follow(relation, *parent);
     const auto attached = position_.attached.find(std::to_string(relation.oid));
     if (attached != position_.attached.end()) followed.attached = static_cast<std::uint32_t>(attached->second);
     return followed;
   }
   if (is_suspended(relation.name)) return std::nullopt;
-  if (roots_.contains(relation.oid) && is_table(relation.oid)) return follow(relation, relation.name);
+  if (followed_table_oids_.contains(relation.oid) && is_table(relation.oid)) return follow(relation, relation.name);
   if (lacks_column(relation)) return std::nullopt;
   const bool is_answered = tables_.is_listed_in("own_tables", relation.name);
   const bool is_root =
@@ -191,7 +195,7 @@ std::optional<LoggedRelations::Followed> LoggedRelations::classify(const Relatio
   if (!is_answered && !is_root && has_other_parent(relation)) return std::nullopt;
   if (is_table(relation.oid)) return follow(relation, relation.name);
   if (!is_root && !may_have_been_child(relation)) return std::nullopt;
-  Followed followed = follow(relation, is_single ? "" : relation.name);
+  FollowedRelation followed = follow(relation, is_single ? "" : relation.name);
   followed.has_unknown_parent = true;
   return followed;
 }
@@ -214,7 +218,7 @@ bool LoggedRelations::lacks_column(const Relation& relation) {
 bool LoggedRelations::has_other_parent(const Relation& relation) {
   const std::string xid = std::to_string(reader_.transaction.xid);
   const auto is_late = first_integer(statements_.get(kJoinedSince).add(xid, as_bigint(relation.oid)));
-  if (is_late == 1 && logs_children_ && !tables_.is_listed_in("other_tables", relation.name))
+  if (is_late == 1 && may_log_rows_under_other_names_ && !tables_.is_listed_in("other_tables", relation.name))
     reader_.warn("the rows of " + relation.name +
                  " are passed over, since it has been attached to another table than '" + tables_.label() + "'");
   return is_late.has_value();
@@ -229,11 +233,11 @@ bool LoggedRelations::may_have_been_child(const Relation& relation) {
   if (first_integer(statements_.get(kIsSchemaOfExtension).add(schema)) != 0) return false;
   const std::string oids = roots();
   const std::string xid = std::to_string(reader_.transaction.xid);
-  return logs_children_ || first_integer(statements_.get(kMayHaveHadChild).add(oids, xid)) != 0;
+  return may_log_rows_under_other_names_ || first_integer(statements_.get(kMayHaveHadChild).add(oids, xid)) != 0;
 }
 
 // Partitions do not overlap, so a row within the bounds of another partition can't have been in this one.
-bool LoggedRelations::fits_older_partition(const Followed& followed, std::span<const logs::Value> values) {
+bool LoggedRelations::fits_older_partition(const FollowedRelation& followed, std::span<const logs::Value> values) {
   const std::string oids = roots();
   const std::string xid = std::to_string(reader_.transaction.xid);
   const std::vector<std::string> bounds = backends::texts_of(statements_.get(kOlderPartitions).add(oids, xid));
@@ -260,12 +264,12 @@ bool LoggedRelations::fits_older_partition(const Followed& followed, std::span<c
 // trace: its relation is no longer part of the table, or has a new file. For a row that was never seen in the table the
 // relation is unknown, so none of the table's relations may show such a trace.
 std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupResult> missing) {
-  struct File {
+  struct RelationFile {
     std::uint64_t oid;
     std::uint64_t number;
     bool truncations_are_read;
   };
-  std::map<std::string, std::vector<File>> files;
+  std::map<std::string, std::vector<RelationFile>> files;
   std::map<std::string, bool> is_same_table;
   refresh_children();
   std::vector<bool> answers;
@@ -275,7 +279,7 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupR
       Statement& query =
           statements_.get(kFiles).add(as_bigint(position_.horizon), options_.slot, name, options_.publication);
       files[row.table] = backends::rows_of(query, [](const Statement& one) {
-        return File{one.count(0), one.count(1), one.integer(2) != 0};
+        return RelationFile{one.count(0), one.count(1), one.integer(2) != 0};
       });
       const auto member = position_.members.find(row.table);
       is_same_table[row.table] = first_integer(statements_.get(kOidOfTable).add(name)) ==
@@ -288,11 +292,11 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupR
     const auto oid = detail::parse_number<std::uint64_t>(detail::cut_word(recorded, '.'));
     const auto number = detail::parse_number<std::uint64_t>(recorded);
     // The number of a relation's first file equals its OID.
-    const auto is_intact = [&](const File& one) {
+    const auto is_intact = [&](const RelationFile& one) {
       return one.number == number.value_or(one.oid) || (one.truncations_are_read && is_undisturbed);
     };
-    const std::vector<File>& all = files[row.table];
-    const auto own = std::ranges::find(all, oid.value_or(0), &File::oid);
+    const std::vector<RelationFile>& all = files[row.table];
+    const auto own = std::ranges::find(all, oid.value_or(0), &RelationFile::oid);
     answers.push_back(oid ? own != all.end() && is_intact(*own)
                           : is_undisturbed && is_same_table[row.table] && std::ranges::all_of(all, is_intact));
   }
@@ -301,14 +305,14 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupR
 
 std::string LoggedRelations::roots() const {
   std::string oids;
-  for (const std::uint64_t oid : roots_) oids += (oids.empty() ? "" : " ") + std::to_string(oid);
+  for (const std::uint64_t oid : followed_table_oids_) oids += (oids.empty() ? "" : " ") + std::to_string(oid);
   return oids;
 }
 
-LoggedRelations::Followed LoggedRelations::follow(const Relation& relation, const std::string& name) {
-  Followed followed{.name = name, .relation = relation.name};
+LoggedRelations::FollowedRelation LoggedRelations::follow(const Relation& relation, const std::string& name) {
+  FollowedRelation followed{.name = name, .relation = relation.name};
   const logs::LogTable& table = tables_.described(name);
-  bound_.erase(name);
+  bound_columns_.erase(name);
   for (const auto& [column, oid] : relation.columns) {
     const logs::Column* now = oid >= kFirstUsersOid ? table.facts().column(column) : nullptr;
     std::string type = now != nullptr ? now->type : "text";
@@ -330,7 +334,7 @@ std::vector<std::string> LoggedRelations::settled_columns(std::uint64_t oid) {
 }
 
 void LoggedRelations::refresh_children() {
-  if (!std::exchange(has_read_record_, true)) read_record();
+  if (!std::exchange(has_loaded_saved_children_, true)) load_saved_children();
   const std::vector<std::string> names = tables_.matching();
   std::vector<std::string> quoted;
   quoted.reserve(names.size());
@@ -338,19 +342,19 @@ void LoggedRelations::refresh_children() {
     quoted.push_back(name.empty() ? tables_.any().quoted_name() : dialect().quoted_table(name));
   const std::string list = backends::list_of(quoted, "\n");
   const std::int64_t single = tables_.pattern().empty() ? as_bigint(position_.table_oid) : 0;
-  std::map<std::uint64_t, Child> now;
+  std::map<std::uint64_t, ChildRelation> now;
   std::uint64_t unseen = 0;
   Timestamp time{};
   const auto attached_before = std::exchange(position_.attached, {});
-  roots_.clear();
-  logs_children_ = false;
+  followed_table_oids_.clear();
+  may_log_rows_under_other_names_ = false;
   Statement& families = statements_.get(kFamilies);
   for (const Query row(families.add(as_bigint(position_.horizon), options_.slot, options_.publication, list, single));
        row->next();) {
     const std::uint64_t oid = row->count(1);
-    if (row->integer(2) != 0) roots_.insert(oid);
-    if (!roots_.contains(oid)) now[oid] = {names.at(static_cast<std::size_t>(row->count(0) - 1))};
-    logs_children_ = logs_children_ || row->integer(3) != 0;
+    if (row->integer(2) != 0) followed_table_oids_.insert(oid);
+    if (!followed_table_oids_.contains(oid)) now[oid] = {names.at(static_cast<std::size_t>(row->count(0) - 1))};
+    may_log_rows_under_other_names_ = may_log_rows_under_other_names_ || row->integer(3) != 0;
     unseen = row->count(4);
     time = logs::time_of(row->count(6));
     // A child that was detached and attached again has had events before.
@@ -359,36 +363,38 @@ void LoggedRelations::refresh_children() {
   }
   for (const auto& [oid, child] : children_) {
     const bool has_left =
-        now.try_emplace(oid, Child{child.table, child.left_before != 0 ? child.left_before : unseen}).second;
+        now.try_emplace(oid, ChildRelation{child.table, child.left_before != 0 ? child.left_before : unseen}).second;
     if (has_left && child.left_before == 0) position_.last_bulk_removal = time;
   }
   children_ = std::move(now);
   std::erase_if(position_.rewritten, [&](const auto& one) {
     std::string_view file = one.second;
     const std::uint64_t oid = detail::parse_number<std::uint64_t>(detail::cut_word(file, '.')).value_or(0);
-    return !roots_.contains(oid) && !is_child(oid);
+    return !followed_table_oids_.contains(oid) && !is_child(oid);
   });
-  write_record();
+  save_children();
 }
 
-void LoggedRelations::pass_horizon() {
+void LoggedRelations::forget_children_before_horizon() {
   const auto is_past = [&](const auto& one) {
     return one.second.left_before != 0 && one.second.left_before <= position_.horizon;
   };
   for (const auto& one : children_)
-    if (is_past(one) && described_.contains(one.first)) described_.at(one.first).is_classified = false;
-  if (std::erase_if(children_, is_past) != 0) write_record();
+    if (is_past(one) && described_relations_.contains(one.first))
+      described_relations_.at(one.first).is_classified = false;
+  if (std::erase_if(children_, is_past) != 0) save_children();
 }
 
 /// Returns the cluster and the followed table. The recorded OIDs are valid only while both stay the same.
-std::string LoggedRelations::heading() const {
+std::string LoggedRelations::saved_children_heading() const {
   return position_.server.substr(0, position_.server.find(' ')) + logs::word_of(position_.table);
 }
 
-// LogPosition::children consists of heading(), and then each table's name followed by the OIDs of its children.
-void LoggedRelations::read_record() {
+// LogPosition::children consists of saved_children_heading(), and then each table's name followed by the OIDs of its
+// children.
+void LoggedRelations::load_saved_children() {
   std::string_view words = position_.children;
-  if (detail::cut_word(words) != heading()) return;
+  if (detail::cut_word(words) != saved_children_heading()) return;
   for (std::string table; !words.empty();) {
     const std::string_view word = detail::cut_word(words);
     if (const auto oid = detail::parse_number<std::uint64_t>(word))
@@ -398,10 +404,10 @@ void LoggedRelations::read_record() {
   }
 }
 
-void LoggedRelations::write_record() {
+void LoggedRelations::save_children() {
   std::map<std::string, std::string> oids_by_table;
   for (const auto& [oid, child] : children_) oids_by_table[child.table] += ' ' + std::to_string(oid);
-  position_.children = children_.empty() ? "" : heading();
+  position_.children = children_.empty() ? "" : saved_children_heading();
   for (const auto& [table, oids] : oids_by_table) position_.children += ' ' + logs::word_of(table) + oids;
 }
 

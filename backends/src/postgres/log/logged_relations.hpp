@@ -22,7 +22,7 @@ namespace waybill::postgres {
 class LoggedRelations {
  public:
   /// A relation whose rows are, or may be, those of a followed table.
-  struct Followed {
+  struct FollowedRelation {
     std::string name;  ///< The followed table's name in LogTables.
     std::vector<logs::Column> columns{};
     std::string flaw{};              ///< Says why its rows can't become events, or is empty.
@@ -50,7 +50,7 @@ class LoggedRelations {
   void clear();
   /// Returns the followed table to which a row of this relation belongs, and binds that table to the relation's
   /// columns. Returns nullptr if the row is known to belong to another table.
-  [[nodiscard]] const Followed* of_row(std::uint64_t oid);
+  [[nodiscard]] const FollowedRelation* of_row(std::uint64_t oid);
   /// Returns the followed table whose child the relation is, at any depth.
   [[nodiscard]] std::optional<std::string> parent_of(const Relation& relation);
   [[nodiscard]] bool is_table(std::uint64_t oid) const;
@@ -61,50 +61,51 @@ class LoggedRelations {
   }
   /// Takes a row of a relation with an unknown parent. Returns whether it fits the bounds of a partition that was
   /// attached at that time, which proves that this relation was no partition of the table.
-  [[nodiscard]] bool fits_older_partition(const Followed& followed, std::span<const logs::Value> values);
+  [[nodiscard]] bool fits_older_partition(const FollowedRelation& followed, std::span<const logs::Value> values);
   /// Notes that a relation with an unknown parent has turned out to be an unrelated table.
-  void dismiss(std::uint64_t oid) { described_.at(oid).followed.reset(); }
+  void mark_unrelated(std::uint64_t oid) { described_relations_.at(oid).followed.reset(); }
   /// Returns for each missing row whether nothing but a DELETE can have removed it.
   [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing);
   /// Records the children that the followed tables have now.
   void refresh_children();
   /// Forgets the former children whose rows all lie before the position's horizon.
-  void pass_horizon();
+  void forget_children_before_horizon();
 
  private:
-  struct Described {
+  struct DescribedRelation {
     Relation relation;
     bool is_classified{false};
-    std::optional<Followed> followed{};
+    std::optional<FollowedRelation> followed{};
   };
-  struct Child {
+  struct ChildRelation {
     std::string table;
     /// It was detached or dropped by a transaction with a lower id. It is 0 for a current child.
     std::uint64_t left_before{0};
   };
 
-  [[nodiscard]] std::optional<Followed> classify(const Relation& relation);
+  [[nodiscard]] std::optional<FollowedRelation> classify(const Relation& relation);
   [[nodiscard]] bool has_other_parent(const Relation& relation);
   [[nodiscard]] bool may_have_been_child(const Relation& relation);
   [[nodiscard]] bool lacks_column(const Relation& relation);
   [[nodiscard]] std::string roots() const;
-  [[nodiscard]] Followed follow(const Relation& relation, const std::string& name);
+  [[nodiscard]] FollowedRelation follow(const Relation& relation, const std::string& name);
   [[nodiscard]] std::vector<std::string> settled_columns(std::uint64_t oid);
-  [[nodiscard]] std::string heading() const;
-  void read_record();
-  void write_record();
+  [[nodiscard]] std::string saved_children_heading() const;
+  void load_saved_children();
+  void save_children();
 
   Statements& statements_;
   const logs::LogOptions& options_;
   logs::LogTables& tables_;
   logs::LogPosition& position_;
   const Reader reader_;
-  std::map<std::uint64_t, Described> described_;
-  std::map<std::string, std::vector<Relation::Column>> bound_;  ///< The columns that each table is bound to.
-  std::set<std::uint64_t> roots_;  ///< The OIDs of the followed tables at the last refresh_children().
-  std::map<std::uint64_t, Child> children_;
-  bool logs_children_{false};  ///< The unread log may have rows of a followed table under another name.
-  bool has_read_record_{false};
+  std::map<std::uint64_t, DescribedRelation> described_relations_;
+  std::map<std::string, std::vector<Relation::Column>> bound_columns_;  ///< The columns that each table is bound to.
+  std::set<std::uint64_t> followed_table_oids_;  ///< The OIDs of the followed tables at the last refresh_children().
+  std::map<std::uint64_t, ChildRelation> children_;
+  bool may_log_rows_under_other_names_{
+      false};  ///< The unread log may have rows of a followed table under another name.
+  bool has_loaded_saved_children_{false};
 };
 
 }  // namespace waybill::postgres

@@ -21,7 +21,7 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
 
   [[nodiscard]] std::vector<std::string> remove() const override {
     Connection connection(login_);
-    if (!take_reader_lock(connection, options_.slot)) refuse_removal();
+    if (!take_reader_lock(connection, options_.slot)) throw_removal_while_in_use();
     std::vector<std::string> removed = ReplicationSlot(connection.statements(), options_).remove();
     if (std::string place = record_in(connection).forget(); !place.empty()) removed.push_back(std::move(place));
     return removed;
@@ -42,7 +42,7 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
     return {connection, options_, log_server().record};
   }
 
-  void examine(std::vector<Finding>& findings) const override {
+  void add_doctor_findings(std::vector<Finding>& findings) const override {
     Connection connection(login_);
     ReplicationSlot slot(connection.statements(), options_);
     logs::PositionRecord record = record_in(connection);

@@ -1,3 +1,7 @@
+// Implements PostgresReader, which streams PostgreSQL's log by logical replication and decodes the rows that were
+// inserted into the followed tables. An LSN is a place in that log. The "horizon" is a transaction id below which all
+// transactions have been read.
+
 #include "postgres/log/postgres_reader.hpp"
 
 #include <thread>
@@ -58,19 +62,21 @@ Lsn end_of_log(Connection& connection) {
 
 void PostgresReader::open_stream() {
   if (stream_->is_streaming()) return;
-  end_ = parse_lsn(stream_->run("IDENTIFY_SYSTEM").at(2));
-  stream_->stream(slot_.name(), slot_.publication(), earliest(at_, position_.resumed));
+  target_end_lsn_ = parse_lsn(stream_->run("IDENTIFY_SYSTEM").at(2));
+  stream_->stream(slot_.name(), slot_.publication(), earliest(read_up_to_lsn_, position_.resumed));
 }
 
 // The status message here confirms no position. It still reports what was received, which a server that is shutting
 // down waits for.
 bool PostgresReader::advance(Duration wait) try {
-  if (has_unpublished_ && at_ >= end_ && !is_in_transaction_) return fill_unpublished(false), true;
-  if (has_pending_join_step_ && at_ >= end_ && !is_in_transaction_ && !is_reading_table() && position_.resumed.empty())
+  if (has_publication_gap_ && read_up_to_lsn_ >= target_end_lsn_ && !is_in_transaction_)
+    return fill_unpublished(false), true;
+  if (has_pending_join_step_ && read_up_to_lsn_ >= target_end_lsn_ && !is_in_transaction_ && !is_reading_table() &&
+      position_.resumed.empty())
     return continue_joining(), true;
-  if (steady_time() - asked_at_ >= options_.settings.timeout / 8) {
-    stream_->send_status(received_, 0, true);
-    asked_at_ = steady_time();
+  if (steady_time() - keepalive_requested_at_ >= options_.settings.timeout / 8) {
+    stream_->send_status(received_lsn_, 0, true);
+    keepalive_requested_at_ = steady_time();
   }
   const std::optional<std::string_view> bytes = stream_->next(std::min(wait, options_.settings.timeout / 4));
   if (bytes) take_message(*bytes);
@@ -88,36 +94,36 @@ void PostgresReader::take_message(std::string_view bytes) {
   ByteReader message(bytes);
   const std::uint8_t kind = message.byte();
   const Lsn sent = message.big_endian(8);
-  received_ = std::max(received_, sent);
+  received_lsn_ = std::max(received_lsn_, sent);
   if (kind == 'w') {
     message.bytes(16);
     take_change(message);
   } else if (kind == 'k') {
-    if (!is_in_transaction_) reach(sent);
+    if (!is_in_transaction_) advance_read_position(sent);
     message.bytes(8);
-    if (message.byte() != 0) stream_->send_status(received_, 0, false);
+    if (message.byte() != 0) stream_->send_status(received_lsn_, 0, false);
   } else {
     logs::refuse_message("a message is of the unknown kind " + std::to_string(kind));
   }
 }
 
 /// Notes that the stream has delivered all transactions before `place`.
-void PostgresReader::reach(Lsn place) {
-  if (place >= at_) position_.resumed.clear();
+void PostgresReader::advance_read_position(Lsn place) {
+  if (place >= read_up_to_lsn_) position_.resumed.clear();
   for (auto& [name, from] : position_.resumed) from = std::max(from, place);
-  at_ = std::max(at_, place);
+  read_up_to_lsn_ = std::max(read_up_to_lsn_, place);
 }
 
 void PostgresReader::take_change(ByteReader& message) {
   const std::uint8_t kind = message.byte();
   if (kind == 'B') {
     last_begin_ = read_begin(message);
-    if (has_unpublished_ && !precedes(last_begin_.xid, coverage_.since)) return fill_unpublished(false);
+    if (has_publication_gap_ && !precedes(last_begin_.xid, coverage_.since)) return fill_unpublished(false);
     begin_rows(lsn_text(last_begin_.commit), kServerEpoch + Duration{last_begin_.time});
     is_in_transaction_ = true;
   } else if (kind == 'C') {
     message.bytes(9);
-    reach(message.big_endian(8));
+    advance_read_position(message.big_endian(8));
     is_in_transaction_ = false;
   } else if (kind == 'R') {
     Relation relation = read_relation(message);
@@ -136,7 +142,7 @@ void PostgresReader::take_change(ByteReader& message) {
 // After a child is truncated its keys may be used again too, but the rows of the table's other children remain.
 void PostgresReader::take_truncation(std::uint64_t oid) {
   if (!relations_.is_table(oid) && !relations_.is_child(oid)) return;
-  const LoggedRelations::Followed* followed = relations_.of_row(oid);
+  const LoggedRelations::FollowedRelation* followed = relations_.of_row(oid);
   if (followed != nullptr && !takes_change_of(followed->name)) return;
   const Timestamp time = kServerEpoch + Duration{last_begin_.time};
   position_.last_bulk_removal = std::max(position_.last_bulk_removal, time);
@@ -146,9 +152,9 @@ void PostgresReader::take_truncation(std::uint64_t oid) {
 
 void PostgresReader::take_insert(ByteReader& message) {
   const std::uint64_t oid = message.big_endian(4);
-  const LoggedRelations::Followed* found = relations_.of_row(oid);
+  const LoggedRelations::FollowedRelation* found = relations_.of_row(oid);
   if (found == nullptr) return note_unfollowed_row(oid);
-  const LoggedRelations::Followed& followed = *found;
+  const LoggedRelations::FollowedRelation& followed = *found;
   read_new_tuple(message, values_);
   if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
   const bool has_unknown_parent =
@@ -159,11 +165,12 @@ void PostgresReader::take_insert(ByteReader& message) {
   }
   if (!takes_change_of(has_unknown_parent ? followed.relation : followed.name)) return skip_row();
   if (position_.unverified.contains(followed.name)) await_own_commit();  // The verification also queries the table.
-  if (add_row(decode(followed), values_, followed.flaw) && (awaited_.empty() || awaited_.back() != last_begin_.xid))
-    awaited_.push_back(last_begin_.xid);
+  if (add_row(decode(followed), values_, followed.flaw) &&
+      (awaited_xids_.empty() || awaited_xids_.back() != last_begin_.xid))
+    awaited_xids_.push_back(last_begin_.xid);
 }
 
-logs::LogTable& PostgresReader::decode(const LoggedRelations::Followed& followed) {
+logs::LogTable& PostgresReader::decode(const LoggedRelations::FollowedRelation& followed) {
   logs::LogTable& table = tables_.at(followed.name);
   value_buffers_.resize(values_.size());
   for (std::size_t at = 0; at < values_.size(); ++at)
@@ -174,16 +181,17 @@ logs::LogTable& PostgresReader::decode(const LoggedRelations::Followed& followed
 
 // Returns whether a relation with an unknown parent is an unrelated table after all. Even if it has been dropped, its
 // first row can show that: the row fits another partition, or the outbox has the same row, so this one is a copy.
-bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::Followed& followed) {
+bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed) {
   if (tables_.is_listed_in("other_tables", followed.relation)) return true;
   if (!followed.has_unknown_parent || suspension_reason_of(followed.relation) == logs::SuspensionReason::unknown_parent)
     return false;
   if (!relations_.fits_older_partition(followed, values_)) {
     logs::LogTable& table = decode(followed);
-    if (!is_copy(logs::sample_of(table, values_, table.row_of(values_, std::nullopt, {})), followed.relation))
+    if (!is_row_in_other_followed_table(logs::sample_of(table, values_, table.row_of(values_, std::nullopt, {})),
+                                        followed.relation))
       return false;
   }
-  relations_.dismiss(oid);
+  relations_.mark_unrelated(oid);
   return true;
 }
 
@@ -191,50 +199,51 @@ bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::Foll
 // With `skips_log`, the stream continues at the end of the log, because the slot can't decode what lies before.
 void PostgresReader::fill_unpublished(bool skips_log) {
   connect_for_log(stream_, login_, session().is_pooled());
-  if (skips_log) at_ = std::max(at_, ServerIdentity::of(*stream_).end);
+  if (skips_log) read_up_to_lsn_ = std::max(read_up_to_lsn_, ServerIdentity::of(*stream_).end);
   if (skips_log) forget_deferred();
   await_open_transactions();
-  has_unpublished_ = is_in_transaction_ = false;
+  has_publication_gap_ = is_in_transaction_ = false;
   relations_.clear();
-  samples_.clear();
+  horizon_candidates_.clear();
   position_.publication = coverage_.text();
   recover_from_gap("table '" + tables_.label() +
                    "' was not in its publication for a while, as after one was made anew");
-  take_sample();
+  add_horizon_candidate();
   has_pending_join_step_ = is_joining();
   if (position_.reads_existing) open_snapshot({});
 }
 
 bool PostgresReader::update_position() {
-  position_.at = lsn_text(at_);
-  if (!position_.deferred.empty()) samples_.clear();  // The horizon must stay before the deferred rows.
-  for (; !is_reading_table() && !samples_.empty() && samples_.front().end <= at_; samples_.pop_front()) {
-    position_.horizon = samples_.front().horizon;
-    relations_.pass_horizon();
+  position_.at = lsn_text(read_up_to_lsn_);
+  if (!position_.deferred.empty()) horizon_candidates_.clear();  // The horizon must stay before the deferred rows.
+  for (; !is_reading_table() && !horizon_candidates_.empty() && horizon_candidates_.front().end <= read_up_to_lsn_;
+       horizon_candidates_.pop_front()) {
+    position_.horizon = horizon_candidates_.front().horizon;
+    relations_.forget_children_before_horizon();
   }
-  return at_ >= end_ && !has_unpublished_ && !has_pending_join_step_;
+  return read_up_to_lsn_ >= target_end_lsn_ && !has_publication_gap_ && !has_pending_join_step_;
 }
 
 // A sample may become the horizon only if the table is still published after the sample was taken.
 void PostgresReader::check_server() {
   relations_.refresh_children();
-  take_sample();
+  add_horizon_candidate();
   const ReplicationSlot::Coverage now = slot_.coverage(tables_);
   if (!now.missing.empty() || now.is_later_than(coverage_.text())) {
-    samples_.clear();
+    horizon_candidates_.clear();
     throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
   }
-  if (has_unpublished_) return;
+  if (has_publication_gap_) return;
   tables_.pattern().empty() ? position_.unread.clear() : discover_new_tables();
   if (!is_joining()) return;
-  samples_.clear();  // The horizon must stay before the unread rows of the joining tables.
-  if (!std::exchange(has_pending_join_step_, true)) end_ = end_of_log(session());
+  horizon_candidates_.clear();  // The horizon must stay before the unread rows of the joining tables.
+  if (!std::exchange(has_pending_join_step_, true)) target_end_lsn_ = end_of_log(session());
 }
 
-void PostgresReader::take_sample() {
+void PostgresReader::add_horizon_candidate() {
   for (const Query row(connection_->statements().get(kSample)); row->next();) {
-    if (samples_.size() >= kMostSamples) samples_.pop_back();
-    if (!has_unpublished_) samples_.push_back({row->count(0), parse_lsn(row->text(1))});
+    if (horizon_candidates_.size() >= kMostSamples) horizon_candidates_.pop_back();
+    if (!has_publication_gap_) horizon_candidates_.push_back({row->count(0), parse_lsn(row->text(1))});
     trouble_ = row->integer(2) == 0 ? "" : "the server is a standby that receives no log; follow the primary";
   }
 }
@@ -242,59 +251,65 @@ void PostgresReader::take_sample() {
 Timestamp PostgresReader::query_end_of_log() {
   Timestamp now{};
   for (const Query row(connection_->statements().get(kLag).add(slot_.name())); row->next();) {
-    seen_end_ = parse_lsn(row->text(0));
+    queried_end_lsn_ = parse_lsn(row->text(0));
     held_bytes_.reset();
-    if (!row->text(1).empty()) held_bytes_ = seen_end_ - std::min(seen_end_, parse_lsn(row->text(1)));
+    if (!row->text(1).empty()) held_bytes_ = queried_end_lsn_ - std::min(queried_end_lsn_, parse_lsn(row->text(1)));
     now += Duration{row->integer(2)};
   }
   return now;
 }
 
-LogLag PostgresReader::lag() const { return {at_ < seen_end_, {}, seen_end_ - std::min(at_, seen_end_), held_bytes_}; }
+LogLag PostgresReader::lag() const {
+  return {read_up_to_lsn_ < queried_end_lsn_,
+          {},
+          queried_end_lsn_ - std::min(read_up_to_lsn_, queried_end_lsn_),
+          held_bytes_};
+}
 
 Timestamp PostgresReader::last_commit() const {
   return last_begin_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{last_begin_.time};
 }
 
 Lsn PostgresReader::recorded_release() const {
-  std::string_view words = recorded_ ? std::string_view(recorded_->released) : std::string_view{};
+  std::string_view words = recorded_position_ ? std::string_view(recorded_position_->released) : std::string_view{};
   const Lsn lsn = parse_lsn(detail::cut_word(words));
   return words == server_.text() ? lsn : 0;
 }
 
 void PostgresReader::release(const logs::LogPosition& safe) {
   const Lsn lsn = earliest(earliest(parse_lsn(safe.at), safe.deferred), safe.resumed);
-  if (!may_release(safe, position_, first_)) return;
+  if (!may_release(safe, position_, slot_lsn_at_start_)) return;
   if (std::exchange(has_marker_, false)) slot_.drop_marker();
-  if (keeper_ == PositionKeeper::caller && recorded_ && record_.is_in_database() && !has_signed_off_) {
+  if (position_keeper_ == PositionKeeper::caller && recorded_position_ && record_.is_in_database() &&
+      !has_signed_off_) {
     // After a restore, only the record can tell how far the slot had come, and so whether it is still the same slot.
     const Lsn released = recorded_release();
     if (parse_lsn(safe.transaction) < released && lsn < released + kLeastReleaseWithoutRows) return;
-    logs::LogPosition record = *recorded_;
+    logs::LogPosition record = *recorded_position_;
     record.released = lsn_text(lsn) + ' ' + server_.text();
     write_position_record(std::move(record));
   }
   open_stream();
-  stream_->send_status(received_, lsn, false);
+  stream_->send_status(received_lsn_, lsn, false);
   // With synchronous_standby_names = '*', commits may wait for any reader whose last status confirms something.
-  stream_->send_status(received_, 0, false);
-  if (!has_signed_off_ || !recorded_ || !recorded_->is_complete) return;
+  stream_->send_status(received_lsn_, 0, false);
+  if (!has_signed_off_ || !recorded_position_ || !recorded_position_->is_complete) return;
   // The slot is now ahead of the record. If its restart_lsn is too, the next reader would conclude that the slot was
   // dropped and created again, so the record is moved forward.
   stream_.reset();
-  if (slot_.state().restart <= parse_lsn(recorded_->at)) return;
-  logs::LogPosition record = *recorded_;
+  if (slot_.state().restart <= parse_lsn(recorded_position_->at)) return;
+  logs::LogPosition record = *recorded_position_;
   record.at = safe.at;
   write_position_record(std::move(record));
 }
 
 bool PostgresReader::target_end_of_log() {
-  end_ = end_of_log(session());
-  return !has_unpublished_;
+  target_end_lsn_ = end_of_log(session());
+  return !has_publication_gap_;
 }
 
 void PostgresReader::await_own_commit() {
-  awaited_.push_back(last_begin_.xid);
+  awaited_xids_.push_back(last_begin_.xid);
   await_commits();
 }
 
@@ -303,8 +318,8 @@ void PostgresReader::await_commits() {
   const Duration until = steady_time() + options_.settings.timeout;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds{2})) {
     const std::string snapshot = first_text(connection_->statements().get(kSnapshot)).value_or("");
-    std::erase_if(awaited_, [&](std::uint32_t xid) { return has_ended(xid, snapshot); });
-    if (awaited_.empty()) return;
+    std::erase_if(awaited_xids_, [&](std::uint32_t xid) { return has_ended(xid, snapshot); });
+    if (awaited_xids_.empty()) return;
     if (steady_time() >= until)
       throw StorageError(ErrorCode::busy, "a commit in the log has not ended; it may wait for a standby");
   }

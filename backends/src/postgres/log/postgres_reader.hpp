@@ -24,12 +24,12 @@ class PostgresReader final : public logs::LogReader {
 
   std::unique_ptr<ILogReader> reopen() override {
     stream_.reset();  // The server may have no second connection for replication.
-    return std::make_unique<PostgresReader>(login_, options_, keeper_, connection_);
+    return std::make_unique<PostgresReader>(login_, options_, position_keeper_, connection_);
   }
 
  private:
   /// A candidate for the horizon. Once the stream has reached `end`, it has had all transactions below `horizon`.
-  struct Sample {
+  struct HorizonCandidate {
     std::uint64_t horizon;
     Lsn end;
   };
@@ -72,24 +72,24 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] bool has_early_writers(const std::string& name, std::int64_t before);
   [[nodiscard]] bool resume_deferred();
   void forget_deferred();
-  void reach(Lsn place);
+  void advance_read_position(Lsn place);
   void admit(const std::string& name);
   void forget_dropped_members();
-  [[nodiscard]] bool has_gap_ahead() const override { return has_unpublished_; }
+  [[nodiscard]] bool has_gap_ahead() const override { return has_publication_gap_; }
 
   void open_stream() override;
   bool advance(Duration wait) override;
   void take_message(std::string_view bytes);
   void take_change(logs::ByteReader& message);
   void take_insert(logs::ByteReader& message);
-  [[nodiscard]] bool is_dismissed(std::uint64_t oid, const LoggedRelations::Followed& followed);
-  [[nodiscard]] logs::LogTable& decode(const LoggedRelations::Followed& followed);
+  [[nodiscard]] bool is_dismissed(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed);
+  [[nodiscard]] logs::LogTable& decode(const LoggedRelations::FollowedRelation& followed);
   void take_truncation(std::uint64_t oid);
   void fill_unpublished(bool skips_log);
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
   bool update_position() override;
   void check_server() override;
-  void take_sample();
+  void add_horizon_candidate();
   Timestamp query_end_of_log() override;
   [[nodiscard]] Timestamp server_now() override { return query_end_of_log(); }
   [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing,
@@ -113,7 +113,7 @@ class PostgresReader final : public logs::LogReader {
   Relation single_table_;  ///< The OID and the name that the single table has now. Its columns are not set.
   ReplicationSlot::Coverage coverage_;
   /// The table was out of the publication for a while. The log before that time is read first, and then the table.
-  bool has_unpublished_{false};
+  bool has_publication_gap_{false};
   Begin last_begin_{};  ///< The Begin message of the current or last transaction.
   LoggedRelations relations_{
       connection_->statements(),
@@ -122,18 +122,18 @@ class PostgresReader final : public logs::LogReader {
       position_,
       {last_begin_, [this] { await_own_commit(); }, [this](std::string text) { warn(std::move(text)); }}};
   std::map<std::string, JoiningTable> joining_tables_;
-  bool has_pending_join_step_{false};  ///< continue_joining() is due when the stream has reached end_.
+  bool has_pending_join_step_{false};  ///< continue_joining() is due when the stream has reached target_end_lsn_.
   std::vector<logs::Value> values_;
   std::vector<std::string> value_buffers_;  ///< Holds the decoded bytes to which values_ may point.
-  std::deque<Sample> samples_;
-  std::vector<std::uint32_t> awaited_;  ///< The transactions of delayed rows that may not be visible yet.
-  Lsn at_{0};                           ///< All transactions before this place have been read.
-  Lsn first_{0};                        ///< The slot was here when this reader started.
-  Lsn end_{0};                          ///< The stream has caught up when it reaches this place.
-  Lsn seen_end_{0};                     ///< The end of the log at the last query_end_of_log().
+  std::deque<HorizonCandidate> horizon_candidates_;
+  std::vector<std::uint32_t> awaited_xids_;  ///< The transactions of delayed rows that may not be visible yet.
+  Lsn read_up_to_lsn_{0};                    ///< All transactions before this place have been read.
+  Lsn slot_lsn_at_start_{0};                 ///< The slot was here when this reader started.
+  Lsn target_end_lsn_{0};                    ///< The stream has caught up when it reaches this place.
+  Lsn queried_end_lsn_{0};                   ///< The end of the log at the last query_end_of_log().
   std::optional<std::uint64_t> held_bytes_;
-  Lsn received_{0};
-  Duration asked_at_{};  ///< When the server was last asked for a keepalive message.
+  Lsn received_lsn_{0};
+  Duration keepalive_requested_at_{};  ///< When the server was last asked for a keepalive message.
   bool is_in_transaction_{false};
   bool has_marker_{false};  ///< The marker slot exists; see replication_slot.hpp.
 };

@@ -200,7 +200,7 @@ bool PostgresReader::waits_for_table(const std::string& name) const {
 
 /// Returns false if the open transaction's changes of that table were taken before, or are deferred.
 bool PostgresReader::takes_change_of(const std::string& name) {
-  if (!position_.resumed.empty() && last_begin_.commit < at_) {
+  if (!position_.resumed.empty() && last_begin_.commit < read_up_to_lsn_) {
     const auto resumed = position_.resumed.find(name);
     return resumed != position_.resumed.end() && resumed->second <= last_begin_.commit;
   }
@@ -261,7 +261,7 @@ bool PostgresReader::resume_deferred() {
   // The last transaction will come again, and this time other rows of it are taken.
   position_.rows = 0;
   begin_rows({}, {});
-  received_ = 0;
+  received_lsn_ = 0;
   relations_.clear();
   connect_for_log(stream_, login_, session().is_pooled());
   if (ServerIdentity::of(*stream_).started != server_.started)

@@ -1,3 +1,6 @@
+// The PostgreSQL-specific SQL that the shared code for following a database's log (in log/) needs to read the followed
+// tables and to keep its position.
+
 #include "postgres/log/postgres_sql.hpp"
 
 #include "postgres/postgres_dialect.hpp"
@@ -82,6 +85,6 @@ const logs::LogReader::Server& log_server() {
   return kServer;
 }
 
-std::string written_from(std::uint64_t xid) { return kWriterOfRow + (" >= " + std::to_string(xid)); }
+std::string written_since_xid_sql(std::uint64_t xid) { return kWriterOfRow + (" >= " + std::to_string(xid)); }
 
 }  // namespace waybill::postgres

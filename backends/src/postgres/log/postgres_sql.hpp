@@ -9,6 +9,6 @@ inline constexpr std::string_view kNewTransaction = "SELECT pg_current_xact_id()
 
 [[nodiscard]] const logs::LogReader::Server& log_server();
 /// Returns the condition that a row was written by a transaction with this id or a higher one.
-[[nodiscard]] std::string written_from(std::uint64_t xid);
+[[nodiscard]] std::string written_since_xid_sql(std::uint64_t xid);
 
 }  // namespace waybill::postgres

@@ -22,7 +22,7 @@ constexpr std::string_view kRecordCameWithFiles =
 constexpr std::string_view kOldestTransaction = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
 
 /// Asks for about a second, because the server frees a lock or a slot only some time after its holder has disconnected.
-bool soon_answers_yes(Connection& connection, std::string_view question, const std::string& slot) {
+bool poll_until_true(Connection& connection, std::string_view question, const std::string& slot) {
   for (std::chrono::milliseconds pause{10};; pause *= 4) {
     if (first_integer(connection.statements().get(question).add(slot)) == 1) return true;
     if (pause > std::chrono::seconds{1}) return false;
@@ -35,8 +35,8 @@ bool soon_answers_yes(Connection& connection, std::string_view question, const s
 // Behind a pooler no lock is taken, because it would stay in a session that the application gets next. The slot and the
 // position record still keep two readers apart there.
 bool take_reader_lock(Connection& connection, const std::string& slot) {
-  if (!connection.is_pooled() && !soon_answers_yes(connection, kReaderLock, slot)) return false;
-  (void)soon_answers_yes(connection, kSlotIsFree, slot);  // A slot that stays active is refused where it is used.
+  if (!connection.is_pooled() && !poll_until_true(connection, kReaderLock, slot)) return false;
+  (void)poll_until_true(connection, kSlotIsFree, slot);  // A slot that stays active is refused where it is used.
   return true;
 }
 
@@ -97,16 +97,16 @@ void PostgresReader::locate() {
   if (state.is_active) throw_log_in_use();
   if (!tables_.pattern().empty()) {
     tables_.restrict_to(position_.members);
-    require_tables(recorded_.has_value());
+    require_tables(recorded_position_.has_value());
     tables_.restrict_to({});
   }
   const bool is_new = !state.has_slot || state.is_invalidated;
   const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";
   const bool has_run = !position_.at.empty() && !is_sought;
   // A relay with a store in memory and without a record has no position, and continues from its slot alone.
-  const bool goes_on =
-      has_run || (!recorded_ && !is_sought && !state.has_marker && (state.has_been_read || state.made_publication));
-  end_ = server_.end;
+  const bool goes_on = has_run || (!recorded_position_ && !is_sought && !state.has_marker &&
+                                   (state.has_been_read || state.made_publication));
+  target_end_lsn_ = server_.end;
   std::string gap;
   is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
   if (position_.node != server_.started && !position_.node.empty()) position_.has_outlasted = gap.empty();
@@ -122,17 +122,17 @@ void PostgresReader::locate() {
     relations_.refresh_children();  // It tells which tables of the pattern have been detached.
   choose_members(has_run && gap.empty());
   const bool was_unpublished = publish() && !is_new;
-  has_unpublished_ = was_unpublished && goes_on && gap.empty();
-  if (was_unpublished && !has_unpublished_) {
+  has_publication_gap_ = was_unpublished && goes_on && gap.empty();
+  if (was_unpublished && !has_publication_gap_) {
     // A slot fails on the changes between its own creation and that of a later publication, so a new source skips them.
-    if (!goes_on) at_ = std::max(at_, end_ = ServerIdentity::of(*stream_).end);
+    if (!goes_on) read_up_to_lsn_ = std::max(read_up_to_lsn_, target_end_lsn_ = ServerIdentity::of(*stream_).end);
     await_open_transactions();
   }
-  position_.publication = has_unpublished_ ? "0" : coverage_.text();
+  position_.publication = has_publication_gap_ ? "0" : coverage_.text();
   if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   check_server();
-  first_ = state.confirmed;
-  at_ = std::max(at_, first_);
+  slot_lsn_at_start_ = state.confirmed;
+  read_up_to_lsn_ = std::max(read_up_to_lsn_, slot_lsn_at_start_);
   const std::string snapshot = is_new ? create_slot() : "";
   if (!is_new && !state.fails_over && position_.version >= kFailoverSlotsFrom && !session().is_read_only())
     stream_->run("ALTER_REPLICATION_SLOT \"" + slot_.name() + "\" (FAILOVER true)");
@@ -144,20 +144,21 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
     // Transaction ids are used again after a restore. The record's horizon is valid only if the record was restored
     // with the data files.
     const bool has_own_record =
-        recorded_ && record_.is_in_database() &&
+        recorded_position_ && record_.is_in_database() &&
         first_integer(connection_->statements().get(kRecordCameWithFiles).add(slot_.name())) == 1;
-    if (recorded_ && !has_own_record) recorded_->horizon = recorded_->version = 0;
-    position_.horizon = recorded_ ? std::min(position_.horizon, recorded_->horizon) : 0;
+    if (recorded_position_ && !has_own_record) recorded_position_->horizon = recorded_position_->version = 0;
+    position_.horizon = recorded_position_ ? std::min(position_.horizon, recorded_position_->horizon) : 0;
   }
   if (!position_.server.starts_with(server_.cluster + " ")) return follow_into_other_cluster(state);
   if (timeline_of(position_) > server_.timeline && !feed_.adopts)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
-  const SharedHistory history = shared_history(position_, server_, questions_to(login_, server_, slot_));
-  at_ = history.resume;
+  const SharedHistory history = shared_history(position_, server_, wal_queries_for(login_, server_, slot_));
+  read_up_to_lsn_ = history.resume;
   // A record in this database was written in this server's history, so its places are valid here.
-  if (recorded_ && record_.is_in_database()) {
-    const Lsn delivered = recorded_->server == server_.text() ? parse_lsn(recorded_->at) : 0;
-    at_ = std::max(at_, std::min(std::max(delivered, recorded_release()), parse_lsn(position_.at)));
+  if (recorded_position_ && record_.is_in_database()) {
+    const Lsn delivered = recorded_position_->server == server_.text() ? parse_lsn(recorded_position_->at) : 0;
+    read_up_to_lsn_ =
+        std::max(read_up_to_lsn_, std::min(std::max(delivered, recorded_release()), parse_lsn(position_.at)));
   }
   if (history.has_diverged) {
     note_divergence();
@@ -170,7 +171,7 @@ std::string PostgresReader::follow_position(const ReplicationSlot::State& state)
 // slot has been read to its end.
 std::string PostgresReader::follow_into_other_cluster(const ReplicationSlot::State& state) {
   if (!is_same_database()) refuse_other_server("it is of another cluster");
-  const std::uint64_t earlier = recorded_ ? recorded_->version : 0;
+  const std::uint64_t earlier = recorded_position_ ? recorded_position_->version : 0;
   position_.transaction.clear();
   position_.publication.clear();
   if (earlier == 0) {
@@ -187,24 +188,24 @@ std::string PostgresReader::gap_before_slot(const ReplicationSlot::State& state,
   if (state.is_invalidated)
     return "the server gave up " + slot + " and removed its log, as past max_slot_wal_keep_size";
   if (!state.has_slot) return slot + " is gone, as after a failover or pg_drop_replication_slot()";
-  const Lsn known = std::max(history.known, at_);
-  if (!is_from_record_ && keeper_ == PositionKeeper::caller && !history.has_diverged)
+  const Lsn known = std::max(history.known, read_up_to_lsn_);
+  if (!is_from_record_ && position_keeper_ == PositionKeeper::caller && !history.has_diverged)
     return state.confirmed <= known
                ? ""
                : slot + " is ahead of the store's position, as after a restore of the store, or if it was made anew";
   if (is_from_record_ && !position_.store.empty() && !position_.is_complete && state.confirmed > known)
     return "the store that was fed before had not delivered all that it had read";
   // Without a record, a slot that is ahead may just have been advanced by another relay, which is no gap.
-  const bool can_tell = recorded_ || history.has_diverged;
+  const bool can_tell = recorded_position_ || history.has_diverged;
   return can_tell && state.restart > known ? slot + " begins behind the position, as if it was made anew" : "";
 }
 
 // Without a position or a record, only the slot and the publication show whether a reader has run before.
 std::string PostgresReader::begin_without_position(const ReplicationSlot::State& state) {
-  if (recorded_ || state.has_marker || !feed_.seek.empty()) return {};
+  if (recorded_position_ || state.has_marker || !feed_.seek.empty()) return {};
   if (state.is_invalidated || (!state.has_slot && state.made_publication)) return gap_before_slot(state, {});
   if (!state.has_slot || !(state.has_been_read || state.made_publication)) return {};
-  if (position_.reads_existing && !(state.made_publication && keeper_ == PositionKeeper::log))
+  if (position_.reads_existing && !(state.made_publication && position_keeper_ == PositionKeeper::log))
     warn("slot " + slot_.name() + " has been read before, so the source goes on from it, and does not read the rows " +
          "that are in the table; `waybill consume URL --seek table` has it do that");
   position_.reads_existing = false;
@@ -220,17 +221,18 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
       throw ConfigError("a slot can't go back, and the table has no create_time to find the rows since " + place +
                         "; `--seek table` reads them all");
     position_.reads_existing = !is_in_log;
-    if (is_in_log && position_.server == server_.text()) at_ = std::min(parse_lsn(position_.at), end_);
+    if (is_in_log && position_.server == server_.text())
+      read_up_to_lsn_ = std::min(parse_lsn(position_.at), target_end_lsn_);
   } else {
     if (place == "end") {
       position_.horizon = static_cast<std::uint64_t>(connection_->statements().integer(kOldestTransaction));
-      end_ = end_of_log(session());
+      target_end_lsn_ = end_of_log(session());
     }
-    at_ = place == "end" ? end_ : parse_lsn(place);
-    if (at_ == 0 || (place != "end" && place.find('/') == std::string::npos))
+    read_up_to_lsn_ = place == "end" ? target_end_lsn_ : parse_lsn(place);
+    if (read_up_to_lsn_ == 0 || (place != "end" && place.find('/') == std::string::npos))
       throw ConfigError("'" + place + "' is no place in this log; give an LSN such as 0/16B3748, a time, end or table");
-    if (at_ > end_) throw ConfigError("the log ends at " + lsn_text(end_));
-    if (place != "end" && (!state.has_slot || state.is_invalidated || at_ < state.confirmed))
+    if (read_up_to_lsn_ > target_end_lsn_) throw ConfigError("the log ends at " + lsn_text(target_end_lsn_));
+    if (place != "end" && (!state.has_slot || state.is_invalidated || read_up_to_lsn_ < state.confirmed))
       throw ConfigError("a slot can't go back, and " + slot_.name() +
                         (state.confirmed == 0 ? " is not there" : " is at " + lsn_text(state.confirmed)) +
                         "; a time or `table` reads earlier rows from the table");
@@ -244,9 +246,9 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
 void PostgresReader::register_with_marker(const ReplicationSlot::State& state) {
   const std::string refusal = register_reader();
   has_marker_ = state.has_marker;
-  if (refusal.empty() || keeper_ == PositionKeeper::caller) return;
+  if (refusal.empty() || position_keeper_ == PositionKeeper::caller) return;
   // An existing record that can't be updated would send the next reader back to an old position.
-  if (recorded_) refuse_without_record(refusal);
+  if (recorded_position_) refuse_without_record(refusal);
   const bool is_others = state.has_slot && !state.is_invalidated && !state.has_marker && position_.at.empty();
   if (position_.reads_existing && is_others && feed_.seek.empty()) {
     position_.reads_existing = false;
@@ -275,7 +277,7 @@ std::string PostgresReader::create_slot() try {
   if (position_.version >= kFailoverSlotsFrom && !session().is_read_only())
     options = std::string("(FAILOVER true, SNAPSHOT '") + (exports ? "export" : "nothing") + "')";
   const auto made = stream_->run("CREATE_REPLICATION_SLOT \"" + slot_.name() + "\" LOGICAL pgoutput " + options);
-  first_ = at_ = parse_lsn(made.at(1));
+  slot_lsn_at_start_ = read_up_to_lsn_ = parse_lsn(made.at(1));
   return made.at(2);
 } catch (const ServerError& error) {
   if (!error.traits().lock_timeout) throw;
@@ -296,7 +298,7 @@ void PostgresReader::open_snapshot(const std::string& name) {
       position_.table_oid != 0 && position_.table_oid != single_table_.oid && tables_.any().has_rising_ranks();
   if (is_replaced && position_.fills_gap) require_floors("the table was replaced by one that was not published");
   const bool knows_gap = position_.horizon != 0 && !is_replaced;
-  read_table({std::move(connection), socket}, knows_gap ? written_from(position_.horizon) : "");
+  read_table({std::move(connection), socket}, knows_gap ? written_since_xid_sql(position_.horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   if (is_replaced) position_.horizon = 0;
   if (!name.empty())

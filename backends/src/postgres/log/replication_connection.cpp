@@ -1,3 +1,6 @@
+// Implements ReplicationConnection, a libpq connection in PostgreSQL's replication protocol: it runs replication
+// commands, receives the stream of the log, and reports the reader's progress to the server.
+
 #include "postgres/log/replication_connection.hpp"
 
 #include <poll.h>
@@ -56,14 +59,15 @@ ReplicationConnection::~ReplicationConnection() {
 // Pipeline::wait() says why an encrypted connection can't rely on its socket.
 void ReplicationConnection::receive(Duration until) {
   PGconn* connection = handle_.get();
-  Duration wait = std::min(until, heard_at_ + timeout_) - steady_time();
+  Duration wait = std::min(until, last_received_at_ + timeout_) - steady_time();
   if (PQsslInUse(connection) != 0 || PQgssEncInUse(connection) != 0)
     wait = std::min<Duration>(wait, std::chrono::milliseconds{100});
   pollfd file{PQsocket(connection), POLLIN, 0};
   const int milliseconds = static_cast<int>(std::max<std::int64_t>(0, (wait.count() + 999) / 1000));
-  if (::poll(&file, 1, milliseconds) > 0) heard_at_ = steady_time();
+  if (::poll(&file, 1, milliseconds) > 0) last_received_at_ = steady_time();
   if (PQconsumeInput(connection) == 0) throw lost_connection(PQerrorMessage(connection));
-  if (steady_time() >= heard_at_ + timeout_) throw lost_connection("the server has not answered within the timeout");
+  if (steady_time() >= last_received_at_ + timeout_)
+    throw lost_connection("the server has not answered within the timeout");
 }
 
 Result ReplicationConnection::result() {
@@ -72,7 +76,7 @@ Result ReplicationConnection::result() {
 }
 
 std::vector<std::string> ReplicationConnection::run(const std::string& command) {
-  heard_at_ = steady_time();
+  last_received_at_ = steady_time();
   if (PQsendQuery(handle_.get(), command.c_str()) == 0) throw lost_connection(PQerrorMessage(handle_.get()));
   std::vector<std::string> row;
   while (const Result one = result()) {

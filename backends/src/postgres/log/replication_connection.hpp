@@ -39,7 +39,7 @@ class ReplicationConnection {
   std::unique_ptr<PGconn, decltype(&PQfinish)> handle_;
   std::unique_ptr<char, decltype(&PQfreemem)> message_{nullptr, PQfreemem};
   Duration timeout_;
-  Duration heard_at_{};
+  Duration last_received_at_{};
   bool is_streaming_{false};
 };
 

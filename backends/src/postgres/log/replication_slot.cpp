@@ -1,3 +1,7 @@
+// Creates, checks and removes what a log reader needs on a PostgreSQL server: a publication of its tables' inserts, and
+// a logical replication slot. The "marker" is a further slot that holds no log. For a reader that can't save its
+// position, it shows that the table's existing rows have not all been read yet.
+
 #include "postgres/log/replication_slot.hpp"
 
 #include "common/text_lists.hpp"

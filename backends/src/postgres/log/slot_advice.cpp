@@ -1,3 +1,6 @@
+// The advice of `waybill doctor` about PostgreSQL's replication slots, such as slots that nobody reads, the log that
+// they hold back, and standby servers.
+
 #include "postgres/log/slot_advice.hpp"
 
 namespace waybill::postgres {

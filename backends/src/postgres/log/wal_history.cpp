@@ -1,3 +1,6 @@
+// Decides whether a saved position is valid in a PostgreSQL server's log. After a failover or a restore, the log may
+// have other transactions at the places (LSNs) that were already read, so timelines are compared too.
+
 #include "postgres/log/wal_history.hpp"
 
 #include "postgres/postgres_binary.hpp"
@@ -42,12 +45,13 @@ std::uint64_t timeline_of(const logs::LogPosition& position) {
   return detail::parse_number<std::uint64_t>(position.server.substr(position.server.rfind(' ') + 1)).value_or(0);
 }
 
-WalQuestions questions_to(const PostgresOptions& login, const ServerIdentity& server, ReplicationSlot& slot) {
+WalServerQueries wal_queries_for(const PostgresOptions& login, const ServerIdentity& server, ReplicationSlot& slot) {
   return {[&] { return ReplicationConnection(login).run("TIMELINE_HISTORY " + std::to_string(server.timeline)).at(1); },
           [&] { return slot.state(); }, [&](Lsn commit) { return first_transaction(commit, login, slot); }};
 }
 
-SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server, const WalQuestions& ask) {
+SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server,
+                             const WalServerQueries& ask) {
   const Lsn at = parse_lsn(position.at);
   const Lsn last = parse_lsn(position.transaction);
   if (const std::uint64_t timeline = timeline_of(position); timeline != server.timeline) {

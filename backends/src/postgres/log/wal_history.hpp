@@ -32,7 +32,7 @@ struct SharedHistory {
 };
 
 /// The facts that the comparison fetches only if it needs them, because each costs a query or a connection.
-struct WalQuestions {
+struct WalServerQueries {
   std::function<std::string()> timeline_history;  ///< Returns the history file of the server's timeline.
   std::function<ReplicationSlot::State()> slot;
   /// Returns the first transaction that the slot sends from this place on, or nullopt if it passes the place without
@@ -41,11 +41,11 @@ struct WalQuestions {
 };
 
 /// The result refers to its arguments, and its functions throw StorageError.
-[[nodiscard]] WalQuestions questions_to(const PostgresOptions& login, const ServerIdentity& server,
-                                        ReplicationSlot& slot);
+[[nodiscard]] WalServerQueries wal_queries_for(const PostgresOptions& login, const ServerIdentity& server,
+                                               ReplicationSlot& slot);
 /// Compares a position of this cluster with its log.
 [[nodiscard]] SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server,
-                                           const WalQuestions& ask);
+                                           const WalServerQueries& ask);
 /// Returns whether the slot may advance to the position `safe`, whose events are stored or delivered. `current` is the
 /// reader's position, and `first` is where the slot was when the reader started.
 [[nodiscard]] bool may_release(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first);

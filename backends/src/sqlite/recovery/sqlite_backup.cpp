@@ -18,7 +18,7 @@ namespace waybill::sqlite {
 namespace {
 
 /// Throws `invalid` if `file` is the store itself, or one of the files that belong to it.
-void require_apart(const std::string& store, const std::string& file) {
+void require_not_a_store_file(const std::string& store, const std::string& file) {
   std::error_code ignored;
   for (const char* suffix : {"", "-wal", "-shm", "-journal", "-mark", "-reserve", "-rules", "-damage", "-copies"})
     if (const std::string own = real_path_of(store) + suffix;
@@ -103,13 +103,13 @@ void take_backup_into_use(Store& store) {
     backends::renumber_lost_keys(statements, store.now());
     const std::int64_t last = last_event_id(statements);
     const std::int64_t known = store.session().mark.value();
-    if (known <= last) return note_restore(statements, store.now(), *taken);
+    if (known <= last) return record_restore(statements, store.now(), *taken);
     statements.driver().execute(
         "DELETE FROM sqlite_sequence WHERE name = 'biz_outbox_event'; "
         "INSERT INTO sqlite_sequence VALUES ('biz_outbox_event', " +
             std::to_string(known) + ")",
         "restore");
-    return note_restore(
+    return record_restore(
         statements, store.now(), *taken,
         ", which lacks the events with the ids " + std::to_string(last + 1) + " to " + std::to_string(known));
   });
@@ -122,7 +122,7 @@ void take_backup_into_use(Store& store) {
 namespace waybill {
 
 BackupFacts back_up(const SqliteOptions& store, const BackupFile& file) {
-  sqlite::require_apart(store.path, file.path);
+  sqlite::require_not_a_store_file(store.path, file.path);
   backends::DraftFile draft(file);
   if (sqlite::is_on_disk(sqlite::real_path_of(file.path) + "-wal"))
     throw StorageError(ErrorCode::invalid,
@@ -134,7 +134,7 @@ BackupFacts back_up(const SqliteOptions& store, const BackupFile& file) {
 }
 
 BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
-  sqlite::require_apart(store.path, file.path);
+  sqlite::require_not_a_store_file(store.path, file.path);
   if (::access(file.path.c_str(), R_OK) != 0) backends::throw_file_error("read", file.path);
   const std::string path = sqlite::real_path_of(store.path);
   backends::DraftFile draft({path, file.replace});

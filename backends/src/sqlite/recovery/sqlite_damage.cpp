@@ -1,3 +1,6 @@
+// Checks a SQLite file for damage. It reads the pages itself, and runs none of the application's functions or
+// collations, which this process may not have. "Definitions" are the rows of sqlite_schema.
+
 #include "sqlite/recovery/sqlite_damage.hpp"
 
 #include "common/backups.hpp"

@@ -1,3 +1,6 @@
+// Limits the disk space taken by the copies of damaged SQLite files that are kept after a repair. The file
+// `PATH-copies` lists them, and only a file that still matches its line there is ever deleted.
+
 #include "sqlite/recovery/sqlite_kept_copies.hpp"
 
 #include <sys/stat.h>

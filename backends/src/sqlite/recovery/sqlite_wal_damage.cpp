@@ -1,3 +1,6 @@
+// Detects damage within SQLite's write-ahead log (WAL), and keeps a copy of such a WAL. SQLite treats the first bad
+// frame as the end, and would silently drop all later commits.
+
 #include "sqlite/recovery/sqlite_wal_damage.hpp"
 
 #include <fcntl.h>

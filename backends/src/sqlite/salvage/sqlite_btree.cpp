@@ -1,3 +1,6 @@
+// Parses the b-tree pages and records of a SQLite file that may be damaged, so any byte may be wrong. The format is
+// described at sqlite.org/fileformat.html. An "orphan" is a page with records that no tree reaches.
+
 #include "sqlite/salvage/sqlite_btree.hpp"
 
 #include <sqlite3.h>
@@ -170,14 +173,14 @@ bool is_consistent(const TreePage& page, std::string_view bytes, bool is_first_p
   return fragments == big_endian(head, 7, 1);
 }
 
-void Holes::add(RowidRange range) {
+void UnreadableParts::add(RowidRange range) {
   if (!ranges.empty() && range.after >= ranges.back().after && range.after <= ranges.back().last)
     ranges.back().last = std::max(ranges.back().last, range.last);
   else
     ranges.push_back(range);
 }
 
-bool Holes::contain(std::int64_t rowid) const {
+bool UnreadableParts::contain(std::int64_t rowid) const {
   return std::any_of(ranges.begin(), ranges.end(),
                      [&](RowidRange range) { return rowid > range.after && rowid <= range.last; });
 }
@@ -227,10 +230,10 @@ bool TreeReader::read_records(PageNumber number, const TreePage& page, const Rec
 struct TreeReader::Walk {
   const PageTest& belongs;
   const RecordVisitor& visit;
-  Holes holes;
+  UnreadableParts holes;
 };
 
-Holes TreeReader::walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit) {
+UnreadableParts TreeReader::walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit) {
   Walk state{belongs, visit, {}};
   descend(state, root, {}, 0);
   return std::move(state.holes);
@@ -243,12 +246,12 @@ bool TreeReader::skip_tree(PageNumber root) {
 void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int depth) {
   const std::string bytes = file_.read(number);
   const std::optional<TreePage> page = parse_tree_page(bytes, number == 1);
-  if (!page || depth > kDeepestTree || is_taken_[number] || !walk.belongs(number, *page)) {
+  if (!page || depth > kDeepestTree || is_page_used_[number] || !walk.belongs(number, *page)) {
     walk.holes.add(range);
     walk.holes.pages.insert(number);
     return;
   }
-  is_taken_[number] = true;
+  is_page_used_[number] = true;
   if (walk.visit && page->has_records() && !read_records(number, *page, walk.visit)) walk.holes.add(range);
   if (page->is_leaf) return;
   for (const Cell& cell : page->cells) {
@@ -260,13 +263,13 @@ void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int de
   descend(walk, page->last_child, range, depth + 1);
 }
 
-void TreeReader::offer_orphans(const PageTest& take) {
-  if (uses_.empty()) uses_ = file_.page_uses();
+void TreeReader::visit_orphan_pages(const PageTest& take) {
+  if (page_uses_.empty()) page_uses_ = file_.page_uses();
   for (PageNumber number = 2; number <= file_.pages(); ++number) {
-    if (is_taken_[number] || uses_[number] == PageUse::free) continue;
+    if (is_page_used_[number] || page_uses_[number] == PageUse::free) continue;
     const std::string bytes = file_.read(number);
     const std::optional<TreePage> page = parse_tree_page(bytes, false);
-    if (page && page->has_records() && !page->cells.empty()) is_taken_[number] = take(number, *page);
+    if (page && page->has_records() && !page->cells.empty()) is_page_used_[number] = take(number, *page);
   }
 }
 

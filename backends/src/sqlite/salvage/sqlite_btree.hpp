@@ -70,7 +70,7 @@ struct RowidRange {
 };
 
 /// What could not be read of a tree.
-struct Holes {
+struct UnreadableParts {
   std::vector<RowidRange> ranges;  ///< In a tree without rowids, any range means that something is missing.
   std::set<PageNumber> pages;      ///< Each of these lost pages may have been the parent of pages that are intact.
 
@@ -84,18 +84,18 @@ class TreeReader {
  public:
   using PageTest = std::function<bool(PageNumber, const TreePage&)>;
 
-  explicit TreeReader(const RawFile& file) : file_(file), is_taken_(std::size_t{file.pages()} + 1) {}
+  explicit TreeReader(const RawFile& file) : file_(file), is_page_used_(std::size_t{file.pages()} + 1) {}
 
   /// Visits all records that can be reached from `root`. A page that fails `belongs` counts as lost, and stays free for
   /// the tree whose page it is: a disk that has dropped a write leaves pointers to pages that were used again.
-  Holes walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit);
+  UnreadableParts walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit);
   /// Marks the tree's pages as used without reading its records. Returns true if none of them is lost.
   bool skip_tree(PageNumber root);
   /// Calls `take` for each page with records that is neither free nor in a tree so far. If that returns true, the page
   /// counts as used.
-  void offer_orphans(const PageTest& take);
-  /// Returns whether an orphan is proven not to be a free page. Call it from within offer_orphans().
-  [[nodiscard]] bool is_in_use(PageNumber number) const { return uses_[number] == PageUse::in_use; }
+  void visit_orphan_pages(const PageTest& take);
+  /// Returns whether an orphan is proven not to be a free page. Call it from within visit_orphan_pages().
+  [[nodiscard]] bool is_in_use(PageNumber number) const { return page_uses_[number] == PageUse::in_use; }
   /// Visits the page's records that are whole, and returns whether all are.
   bool read_records(PageNumber number, const TreePage& page, const RecordVisitor& visit) const;
 
@@ -106,8 +106,8 @@ class TreeReader {
   [[nodiscard]] bool read_record(const Cell& cell, std::string& bytes, Record& record) const;
 
   const RawFile& file_;
-  std::vector<bool> is_taken_;
-  std::vector<PageUse> uses_;  ///< Empty until orphans are asked for.
+  std::vector<bool> is_page_used_;
+  std::vector<PageUse> page_uses_;  ///< Empty until orphans are asked for.
 };
 
 }  // namespace waybill::sqlite::salvage

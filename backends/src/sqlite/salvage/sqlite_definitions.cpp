@@ -1,3 +1,6 @@
+// Reads the definitions of tables, indexes, views and triggers (the rows of sqlite_schema) from a damaged SQLite file.
+// Their SQL is tried on an empty database in memory, and never run on the file.
+
 #include "sqlite/salvage/sqlite_definitions.hpp"
 
 #include <sqlite3.h>
@@ -14,17 +17,17 @@ namespace waybill::sqlite::salvage {
 namespace {
 
 /// An empty database in memory, on which a definition can be tried without harm.
-class Scratch {
+class ScratchDatabase {
  public:
-  Scratch() {
+  ScratchDatabase() {
     if (const int code = sqlite3_open(":memory:", &db_); code != SQLITE_OK) {
       sqlite3_close(db_);
       throw_error(code, "read the definitions", sqlite3_errstr(code));
     }
   }
-  ~Scratch() { sqlite3_close(db_); }
-  Scratch(const Scratch&) = delete;
-  Scratch& operator=(const Scratch&) = delete;
+  ~ScratchDatabase() { sqlite3_close(db_); }
+  ScratchDatabase(const ScratchDatabase&) = delete;
+  ScratchDatabase& operator=(const ScratchDatabase&) = delete;
 
   [[nodiscard]] sqlite3* handle() const noexcept { return db_; }
   /// Runs the first statement of the text, and returns whether that has worked.
@@ -41,7 +44,7 @@ class Scratch {
 
 /// The database is empty, so an index or a trigger lacks its table. That is no fault of its text.
 bool can_parse(const std::string& sql) {
-  Scratch empty;
+  ScratchDatabase empty;
   return empty.runs(sql) || std::string_view(sqlite3_errmsg(empty.handle())).starts_with("no such ");
 }
 
@@ -76,7 +79,7 @@ std::vector<Definition> Definitions::trees_of(const std::string& table) const {
 
 std::string text_of(const Field& field, int encoding) {
   if (field.type != SQLITE_TEXT || encoding == SQLITE_UTF8) return std::string(field.bytes);
-  const Scratch scratch;
+  const ScratchDatabase scratch;
   sqlite3_stmt* echo = nullptr;
   sqlite3_prepare_v2(scratch.handle(), "SELECT ?", -1, &echo, nullptr);
   const std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)> owner(echo, &sqlite3_finalize);
@@ -99,10 +102,10 @@ Definitions read_definitions(const RawFile& file, TreeReader& reader, bool are_p
       definitions.is_whole = false;
   };
   const auto has_rowids = [](PageNumber, const TreePage& page) { return page.has_rowids; };
-  const Holes holes = reader.walk(1, has_rowids, add);
+  const UnreadableParts holes = reader.walk(1, has_rowids, add);
   if (!holes.ranges.empty()) definitions.is_whole = false;
   if (!holes.pages.empty())
-    reader.offer_orphans([&](PageNumber number, const TreePage& page) {
+    reader.visit_orphan_pages([&](PageNumber number, const TreePage& page) {
       bool are_all = page.has_rowids;
       const auto test = [&](const Record& record) {
         are_all = are_all && definition_in(record, encoding) && holes.contain(*record.rowid);
@@ -134,7 +137,7 @@ bool is_garbled(const Definition& definition, bool are_pages_whole) {
 // A CHECK and a DEFAULT may call functions: a salvage turns the first off, and gives each column its stored value.
 bool needs_no_functions(std::span<const Definition> trees) {
   if (trees.empty() || trees.front().type != "table") return false;
-  Scratch scratch;
+  ScratchDatabase scratch;
   if (!scratch.runs(trees.front().sql)) return false;
   sqlite3_set_authorizer(scratch.handle(), &refuse_functions, nullptr);
   for (const Definition& index : trees.subspan(1))
@@ -147,7 +150,7 @@ bool needs_no_functions(std::span<const Definition> trees) {
 
 // Unlike CREATE TABLE, loading a definition needs none of its functions and collations.
 std::int64_t constraint_indexes(const Definition& table) {
-  Scratch scratch;
+  ScratchDatabase scratch;
   Statements statements(driver_of(scratch.handle()));
   statements.driver().execute("CREATE TABLE waybill_root (a); PRAGMA writable_schema = ON", "read the definitions");
   statements.get(sql::sqlite::redefine_root).add("waybill_root", table.type, table.name, table.table, table.sql).run();

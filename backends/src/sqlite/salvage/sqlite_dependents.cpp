@@ -1,3 +1,6 @@
+// After a damaged SQLite file has been rebuilt (a "salvage"), deals with what depended on the application's lost rows:
+// its full-text indexes and foreign keys.
+
 #include "sqlite/salvage/sqlite_dependents.hpp"
 
 #include <algorithm>

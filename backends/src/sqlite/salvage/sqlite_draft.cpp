@@ -1,3 +1,6 @@
+// Implements Draft, the new database file that is filled with the readable rows of a damaged SQLite file in order to
+// replace it.
+
 #include "sqlite/salvage/sqlite_draft.hpp"
 
 #include <sqlite3.h>
@@ -34,7 +37,7 @@ std::string name_of_rowid(const std::vector<Tree::Column>& columns) {
   return {};
 }
 
-bool takes_field(const Tree::Column& column) { return !column.is_generated && !column.is_rowid; }
+bool is_insertable_column(const Tree::Column& column) { return !column.is_generated && !column.is_rowid; }
 
 }  // namespace
 
@@ -62,7 +65,7 @@ Draft::Draft(sqlite3* db, int encoding)
       insert_(nullptr, &sqlite3_finalize),
       select_(nullptr, &sqlite3_finalize) {}
 
-bool Draft::has_passed(int code) {
+bool Draft::check_result_code(int code) {
   if (code == SQLITE_OK || code == SQLITE_DONE || code == SQLITE_ROW) return true;
   if (code != SQLITE_ERROR && code != SQLITE_CONSTRAINT && code != SQLITE_MISMATCH && code != SQLITE_TOOBIG)
     throw_last_error(db_, "rebuild");
@@ -71,13 +74,13 @@ bool Draft::has_passed(int code) {
 
 Draft::Prepared Draft::prepare(const std::string& sql) {
   sqlite3_stmt* statement = nullptr;
-  (void)has_passed(sqlite3_prepare_v2(db_, sql.c_str(), -1, &statement, nullptr));
+  (void)check_result_code(sqlite3_prepare_v2(db_, sql.c_str(), -1, &statement, nullptr));
   return {statement, &sqlite3_finalize};
 }
 
 bool Draft::try_run(const std::string& sql) {
   const Prepared statement = prepare(sql);
-  return statement != nullptr && has_passed(sqlite3_step(statement.get()));
+  return statement != nullptr && check_result_code(sqlite3_step(statement.get()));
 }
 
 void Draft::bind(sqlite3_stmt* statement, int place, const Field& field) const {
@@ -118,33 +121,33 @@ bool Draft::insert(const Tree& table, const Record& record) {
 // Columns that are newer than the record are left out, and so get their defaults.
 bool Draft::write(const Tree& table, const Record& record) {
   const bool has_rowid = !table.rowid.empty();
-  if (insert_for_.first != table.name || insert_for_.second != record.fields.size()) {
+  if (prepared_insert_key_.first != table.name || prepared_insert_key_.second != record.fields.size()) {
     std::string names = has_rowid ? "," + table.rowid : "";
     std::string places = has_rowid ? ",?" : "";
     for (std::size_t i = 0; i < record.fields.size(); ++i) {
-      if (!takes_field(table.columns[i])) continue;
+      if (!is_insertable_column(table.columns[i])) continue;
       names += "," + quoted_name(table.columns[i].name);
       places += ",?";
     }
     insert_ = prepare("INSERT OR IGNORE INTO " + quoted_name(table.name) + " (" + names.erase(0, 1) + ") VALUES (" +
                       places.erase(0, 1) + ")");
-    insert_for_ = {table.name, record.fields.size()};
+    prepared_insert_key_ = {table.name, record.fields.size()};
   }
   if (insert_ == nullptr) return false;
   int place = 0;
   if (has_rowid) sqlite3_bind_int64(insert_.get(), ++place, record.rowid.value_or(0));
   for (std::size_t i = 0; i < record.fields.size(); ++i)
-    if (takes_field(table.columns[i])) bind(insert_.get(), ++place, record.fields[i]);
+    if (is_insertable_column(table.columns[i])) bind(insert_.get(), ++place, record.fields[i]);
   sqlite3_step(insert_.get());
-  return has_passed(sqlite3_reset(insert_.get())) && sqlite3_changes(db_) == 1;
+  return check_result_code(sqlite3_reset(insert_.get())) && sqlite3_changes(db_) == 1;
 }
 
 bool Draft::has_row(const Tree& table, std::int64_t rowid) {
-  if (std::exchange(select_for_, &table) != &table)
+  if (std::exchange(prepared_select_table_, &table) != &table)
     select_ = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid + " = ?");
   sqlite3_bind_int64(select_.get(), 1, rowid);
   const bool is_there = sqlite3_step(select_.get()) == SQLITE_ROW;
-  return has_passed(sqlite3_reset(select_.get())) && is_there;
+  return check_result_code(sqlite3_reset(select_.get())) && is_there;
 }
 
 bool Draft::has_entry(const Tree& table, const Tree& index, const Record& entry) {
@@ -167,7 +170,7 @@ std::string Draft::put_aside(const Record& record) {
     columns += ", " + table.columns.back().name;
     row.fields.push_back(field);
   }
-  if (insert_for_.first != name) try_run("CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")");
+  if (prepared_insert_key_.first != name) try_run("CREATE TABLE IF NOT EXISTS " + name + " (" + columns + ")");
   (void)write(table, row);  // A record with more fields than a table can have is nobody's row.
   return name;
 }

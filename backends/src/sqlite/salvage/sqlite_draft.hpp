@@ -29,7 +29,7 @@ struct Tree {
   std::vector<Column> columns{};
   std::string rowid{};  ///< A name for the rowid in SQL.
   PageNumber root{0};   ///< The root in the damaged file, or 0 if that is not known.
-  Holes holes{};
+  UnreadableParts holes{};
 
   [[nodiscard]] bool is_index() const { return name != table; }
   /// A record fits loosely if it is older than a column, or has a value of another type than was declared.
@@ -60,7 +60,7 @@ class Draft {
  private:
   using Prepared = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
   [[nodiscard]] Prepared prepare(const std::string& sql);
-  [[nodiscard]] bool has_passed(int code);
+  [[nodiscard]] bool check_result_code(int code);
   [[nodiscard]] bool write(const Tree& table, const Record& record);
   void bind(sqlite3_stmt* statement, int place, const Field& field) const;
 
@@ -68,9 +68,9 @@ class Draft {
   int encoding_;
   Statements statements_;
   Prepared insert_;
-  std::pair<std::string, std::size_t> insert_for_;  ///< The table and the number of fields.
+  std::pair<std::string, std::size_t> prepared_insert_key_;  ///< The table and the number of fields.
   Prepared select_;
-  const Tree* select_for_{nullptr};
+  const Tree* prepared_select_table_{nullptr};
 };
 
 [[nodiscard]] std::string quoted_name(std::string_view name);

@@ -1,3 +1,6 @@
+// Records which rows could not be saved from a damaged SQLite file, in the table waybill_salvage_loss, and summarises
+// those losses in words.
+
 #include "sqlite/salvage/sqlite_lost_rows.hpp"
 
 #include <algorithm>
@@ -14,15 +17,15 @@ namespace texts = sql::sqlite;
 constexpr std::size_t kMostRangesNamed = 10;
 constexpr int kMostSalvagesListed = 10;
 
-struct Ids {
+struct LostIds {
   std::vector<RowidRange> named;
   bool has_more{false};
   bool has_unknown{false};
   double count{0};  ///< Ids may lie so far apart that no integer holds the sum.
 };
 
-Ids ids_of(Statement& ranges) {
-  Ids ids;
+LostIds ids_of(Statement& ranges) {
+  LostIds ids;
   for (const Query row(ranges); row->next();) {
     ids.has_unknown = ids.has_unknown || row->is_null(1);
     if (row->is_null(1)) continue;
@@ -38,7 +41,7 @@ Ids ids_of(Statement& ranges) {
   return ids;
 }
 
-std::string in_words(const Ids& ids) {
+std::string in_words(const LostIds& ids) {
   std::string words = ids.count == 1 ? "the id " : "the ids ";
   for (const RowidRange& range : ids.named) {
     words += (&range == ids.named.data() ? "" : ", ") + std::to_string(range.after + 1);
@@ -88,13 +91,13 @@ void LostRows::add_range(const std::string& table, std::optional<std::int64_t> f
 
 void LostRows::end_rows(const std::string& table, bool is_whole) {
   if (is_whole)
-    exact_.insert(table);
+    tables_with_exact_losses_.insert(table);
   else
     statement(texts::forget_salvage_loss, table).run();
 }
 
 void LostRows::add_holes(const Tree& table, std::optional<std::int64_t> last_id) {
-  estimated_.insert(table.name);
+  tables_with_estimated_losses_.insert(table.name);
   if (table.rowid.empty()) return add_range(table.name, std::nullopt, std::nullopt);
   const std::string rowids = "SELECT " + table.rowid + " FROM " + quoted_name(table.name) + " WHERE " + table.rowid +
                              " BETWEEN ?1 + 1 AND ?2 ORDER BY 1";
@@ -114,24 +117,25 @@ std::int64_t LostRows::last_id(const std::string& table) {
 
 LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, std::int64_t most_rows) {
   std::set<std::string> tables = event_tables;
-  for (const auto* some : {&exact_, &estimated_}) tables.insert(some->begin(), some->end());
+  for (const auto* some : {&tables_with_exact_losses_, &tables_with_estimated_losses_})
+    tables.insert(some->begin(), some->end());
   double events = 0;
   Certainty certainty = Certainty::exact;
   std::string details;
   TableNames lacking_rows;
   std::vector<std::string> without_ids;
   for (const std::string& table : tables) {
-    const Ids ids = ids_of(statement(texts::salvage_losses, table));
+    const LostIds ids = ids_of(statement(texts::salvage_losses, table));
     if (ids.named.empty() && !ids.has_unknown) continue;
     if (!own_.contains(table)) lacking_rows.insert(table);
-    const bool is_estimated = estimated_.contains(table);
+    const bool is_estimated = tables_with_estimated_losses_.contains(table);
     if (ids.named.empty())
       without_ids.insert(own_.contains(table) ? without_ids.end() : without_ids.begin(), table);
     else
       details += "; " + printable_line(table) + (is_estimated ? " may lack " : " lacks ") + in_words(ids);
     if (!event_tables.contains(table)) continue;
-    const auto most = most_lost.find(table);
-    events += most == most_lost.end() ? ids.count : std::min(ids.count, static_cast<double>(most->second));
+    const auto most = max_lost_by_table.find(table);
+    events += most == max_lost_by_table.end() ? ids.count : std::min(ids.count, static_cast<double>(most->second));
     if (is_estimated) certainty = std::max(certainty, ids.has_unknown ? Certainty::unbounded : Certainty::bounded);
   }
   if (!without_ids.empty()) details += "; " + some_names(without_ids) + " may lack rows";

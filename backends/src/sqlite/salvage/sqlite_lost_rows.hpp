@@ -21,7 +21,7 @@ class LostRows {
   void add_row(const std::string& table, std::int64_t id, std::string_view key);
   /// Ends a table's add_row() calls, and takes them back unless the index was whole.
   void end_rows(const std::string& table, bool is_whole);
-  [[nodiscard]] bool is_exact(const std::string& table) const { return exact_.contains(table); }
+  [[nodiscard]] bool is_exact(const std::string& table) const { return tables_with_exact_losses_.contains(table); }
   /// Records the ids in the table's holes that it lacks. Some of them may have been deleted, or never used.
   void add_holes(const Tree& table, std::optional<std::int64_t> last_id);
   /// An end that is not known is nullopt.
@@ -36,7 +36,7 @@ class LostRows {
   /// `most_rows` is how many rows the file can have held.
   [[nodiscard]] Summary summary(const std::set<std::string>& event_tables, std::int64_t most_rows);
 
-  std::map<std::string, std::int64_t> most_lost;  ///< By table, where more is known than its holes tell.
+  std::map<std::string, std::int64_t> max_lost_by_table;  ///< By table, where more is known than its holes tell.
   bool may_lack_definitions{false};
   std::vector<std::string> definitions;            ///< Those that are known to be lost, such as `index by_day`.
   std::vector<std::string> remarks;                ///< What else the application has to know.
@@ -48,8 +48,8 @@ class LostRows {
   Statements& draft_;
   Timestamp time_;  ///< Tells this salvage's rows from those of earlier ones.
   const TableNames& own_;
-  std::set<std::string> exact_;
-  std::set<std::string> estimated_;
+  std::set<std::string> tables_with_exact_losses_;
+  std::set<std::string> tables_with_estimated_losses_;
 };
 
 }  // namespace waybill::sqlite::salvage

@@ -1,3 +1,6 @@
+// Finds the broken pages of a SQLite file by the rules of the file format alone. SQLite's own checks also run the
+// application's functions and collations, and report those that are missing here as damage.
+
 #include "sqlite/salvage/sqlite_page_check.hpp"
 
 #include <algorithm>
@@ -43,7 +46,7 @@ class PageCheck {
   }
 
   /// Of two trees that point to one page, either may be wrong. This makes both fail.
-  void distrust(const std::set<PageNumber>& pages) {
+  void mark_pages_as_contested(const std::set<PageNumber>& pages) {
     for (const PageNumber number : pages) is_seen_[number] = true;
   }
 
@@ -167,7 +170,7 @@ Inspection inspect(const RawFile& file, TreeReader& reader, const TableNames* on
   check_trees(check, only, found);
   if (!check.seen_twice.empty()) {
     PageCheck again(file);
-    again.distrust(check.seen_twice);
+    again.mark_pages_as_contested(check.seen_twice);
     check_trees(again, only, found);
   }
   if (found.is_file_broken) return found;

@@ -1,3 +1,6 @@
+// Decides what the repair of a damaged SQLite file (a "salvage") does with each table: copy its pages as they are, or
+// rebuild it from its readable rows.
+
 #include "sqlite/salvage/sqlite_plan.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// Implements RawFile, which reads the header and the pages of a SQLite file and its WAL without SQLite's help, since
+// they may be damaged. The format is described at sqlite.org/fileformat.html.
+
 #include "sqlite/salvage/sqlite_raw_file.hpp"
 
 #include <sqlite3.h>

@@ -1,3 +1,6 @@
+// One step in the repair of a damaged SQLite file: it inserts the readable rows of the damaged tables into the new file
+// (the "draft"), records what was lost, and adds the views and triggers.
+
 #include "sqlite/salvage/sqlite_rebuild.hpp"
 
 #include <sqlite3.h>
@@ -46,8 +49,8 @@ class Rebuild {
     for (Tree& tree : trees_)
       if (tree.is_index()) compare_with_index(tree);
     adopt_orphans(false);
-    settle_ids(marked_id);
-    create_the_rest();
+    prevent_id_reuse(marked_id);
+    record_remaining_definitions();
   }
 
  private:
@@ -60,7 +63,7 @@ class Rebuild {
       if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.skip_tree(tree.root);
   }
 
-  void lose(const Definition& definition) {
+  void record_lost_definition(const Definition& definition) {
     lost_.may_lack_definitions = true;
     lost_.definitions.push_back(definition.type + " " + definition.name);
   }
@@ -79,7 +82,8 @@ class Rebuild {
         draft_.try_run("CREATE TABLE waybill_former (id INTEGER PRIMARY KEY AUTOINCREMENT)"))
       draft_.try_run("DROP TABLE waybill_former");
     if (definition.name.starts_with("sqlite_")) return;
-    if ((definition.type == "index" && !may_create(definition)) || !draft_.try_run(definition.sql)) lose(definition);
+    if ((definition.type == "index" && !may_create(definition)) || !draft_.try_run(definition.sql))
+      record_lost_definition(definition);
   }
 
   // Indexes come before the rows, since sorting a whole table would need memory or temporary files.
@@ -185,7 +189,7 @@ class Rebuild {
     };
     if (!lost_.may_lack_definitions && plan_.left_broken.empty() && std::none_of(trees_.begin(), trees_.end(), may_own))
       return;
-    reader_.offer_orphans([&](PageNumber number, const TreePage& page) {
+    reader_.visit_orphan_pages([&](PageNumber number, const TreePage& page) {
       if (page.has_rowids != with_rowids) return false;
       if (is_of_an_index(number, page)) return true;
       const std::vector<const Tree*> owners = possible_owners(number, page);
@@ -228,7 +232,7 @@ class Rebuild {
     if (outbox == nullptr || outbox->holes.ranges.empty() || last_id <= 0) return;
     const std::int64_t most = last_id - draft_.statements().integer(texts::ids_accounted_for);
     if (most == 0) outbox->holes = {};
-    if (most > 0) lost_.most_lost[outbox->name] = most;
+    if (most > 0) lost_.max_lost_by_table[outbox->name] = most;
   }
 
   // Without AUTOINCREMENT, the next id follows the highest one that is left.
@@ -239,7 +243,7 @@ class Rebuild {
   }
 
   // No id is given twice: receivers and notes may remember those of lost rows.
-  void settle_ids(std::int64_t marked_id) {
+  void prevent_id_reuse(std::int64_t marked_id) {
     const std::string outbox(backends::kOutboxName);
     const Tree* sequences = find(kSequences);
     const bool knows_last = sequences_.contains(outbox) || (sequences != nullptr && sequences->holes.ranges.empty());
@@ -265,13 +269,13 @@ class Rebuild {
 
   // Triggers come after the rows, which have had their effects already. These definitions are only recorded: to run
   // that of a virtual table would need its module, and would create the tables with its data again.
-  void create_the_rest() {
+  void record_remaining_definitions() {
     draft_.try_run("PRAGMA writable_schema = ON");
     for (const bool triggers : {false, true})
       for (const Definition& one : plan_.definitions.all)
         if (one.root == 0 && (one.type == "trigger") == triggers &&
             draft_.statements().get(texts::add_definition).add(one.type, one.name, one.table, one.sql).run() == 0)
-          lose(one);
+          record_lost_definition(one);
     draft_.try_run("PRAGMA writable_schema = OFF");
   }
 

@@ -1,3 +1,7 @@
+// Implements `recover=salvage`, which repairs a damaged SQLite file in place. It builds a new database (the "draft")
+// from everything that is readable, keeps a copy of the damaged file, and then writes the draft over the file in one
+// transaction.
+
 #include "sqlite/salvage/sqlite_salvage.hpp"
 
 #include <fcntl.h>
@@ -68,9 +72,9 @@ std::vector<std::int64_t> copy_file(sqlite3_file* from, SiblingFile to) {
 // Replaces the content of the damaged file by the draft. Swapping the files would leave the application's open
 // connections writing to the old one. SQLite's backup interface writes through the WAL or the journal instead, so those
 // connections see the new content, and a power cut leaves either the old content or the new.
-class Replacement {
+class InPlaceReplacement {
  public:
-  Replacement(std::string path, Duration busy_timeout)
+  InPlaceReplacement(std::string path, Duration busy_timeout)
       : path_(std::move(path)), busy_(busy_timeout), store_(open_bare(path_)) {
     busy_.install(store_.get());
     sqlite3_wal_autocheckpoint(store_.get(), 0);
@@ -97,7 +101,7 @@ class Replacement {
     if (code != SQLITE_OK) throw_error(code, "lock", sqlite3_errstr(code));
   }
 
-  void keep_as(const std::string& kept) {
+  void copy_damaged_file_to(const std::string& kept) {
     if (wal_ != nullptr && size_of(wal_) != 0) copy_file(wal_, {path_, kept + "-wal"});
     // SQLite reads each page before it replaces it, and a disk makes a bad block good when all of it is written.
     const std::string zeros(kBlock, '\0');
@@ -223,7 +227,7 @@ Salvaged salvage_in_room(const SqliteOptions& options, const std::string& kept, 
   const std::string path = real_path_of(options.path);
   SiblingFile(path, draft_of(kept)).sync();
   const BareHandle draft = open_bare(draft_of(kept));
-  Replacement replacement(path, options.busy_timeout);
+  InPlaceReplacement replacement(path, options.busy_timeout);
   std::uint32_t page_size = replacement.page_size();
   if (page_size == 0) page_size = options.profile == SqliteProfile::device ? 512 : 4096;
   start_draft(draft.get(), page_size, replacement.read(page_size).header());
@@ -236,7 +240,7 @@ Salvaged salvage_in_room(const SqliteOptions& options, const std::string& kept, 
   summary.words += "; the damaged file is kept as '" + std::filesystem::path(kept).filename().string() + "'";
   complete_draft(options, draft_of(kept));
   record(draft.get(), summary, options.clock->now());
-  replacement.keep_as(kept);
+  replacement.copy_damaged_file_to(kept);
   may_be_replaced = true;
   replacement.commit();
   return {summary.words, plan.left_broken};
@@ -260,9 +264,9 @@ Salvaged salvage_file(const SqliteOptions& options, const std::string& kept, con
   const std::int64_t needed = room_needed(path);
   bool may_be_replaced = false;
   try {
-    free_kept_copies(path, needed - room_beside(path));
+    free_kept_copies(path, needed - free_bytes_including_reserve(path));
     // Trying would fill the disk for other programs, too.
-    if (room_beside(path) < needed) throw StorageError(ErrorCode::full, "no room");
+    if (free_bytes_including_reserve(path) < needed) throw StorageError(ErrorCode::full, "no room");
     release_reserve(path, needed);
     Salvaged salvaged = salvage_in_room(options, kept, damage, own, may_be_replaced);
     finish_salvage(path, kept);
@@ -273,7 +277,7 @@ Salvaged salvage_file(const SqliteOptions& options, const std::string& kept, con
     remove_files(kept);
     remove_files(draft_of(kept));
     const std::string why = is_full ? "that needs " + std::to_string((needed >> 10) + 1) + " KiB on its disk, and " +
-                                          std::to_string(room_beside(path) >> 10) + " KiB are free"
+                                          std::to_string(free_bytes_including_reserve(path) >> 10) + " KiB are free"
                                     : error.what();
     throw NotSalvaged(error.code(), refusal + "it can't be salvaged: " + why);
   }

@@ -1,3 +1,6 @@
+// Copies the b-trees of tables and their indexes, page by page, from a damaged SQLite file to the new file (the
+// "draft") that will replace it. No row is interpreted, so the application's data stays exactly as it is.
+
 #include "sqlite/salvage/sqlite_tree_copy.hpp"
 
 #include <sqlite3.h>

@@ -1,3 +1,6 @@
+// Tells Waybill's tables in a SQLite file from the application's. The name alone does not decide it, because an
+// application's table may have a name like one of Waybill's.
+
 #include "sqlite/schema/sqlite_own_tables.hpp"
 
 #include "common/schema/table_maker.hpp"

@@ -1,3 +1,6 @@
+// Reads the columns and keys (the "shape") of Waybill's tables in SQLite, says what they should be, and rebuilds a
+// table that differs.
+
 #include "sqlite/schema/sqlite_shape.hpp"
 
 #include "waybill_sql_sqlite.hpp"
@@ -77,7 +80,7 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
       add(definitions, std::string("id INTEGER PRIMARY KEY") + (is_archive ? "" : " AUTOINCREMENT") + real.rest);
     else
       add(definitions, mended != nullptr ? file_definition(*mended) : real.text);
-    if (const std::string rest = backends::in_small_letters(real.rest);
+    if (const std::string rest = backends::to_lower_ascii(real.rest);
         rest.starts_with(" generated") || rest.starts_with(" as"))
       continue;  // SQLite computes a generated column itself.
     const std::string name = "\"" + real.name + "\"";

@@ -1,3 +1,6 @@
+// Decides which undelivered events a size-limited SQLite store drops first when it is full. The option `drop_order`
+// divides events into classes by topic and channel, and an index on each class's rank finds the next ones to drop.
+
 #include "sqlite/space/sqlite_drop_order.hpp"
 
 #include "common/counters.hpp"

@@ -16,12 +16,14 @@ namespace waybill::sqlite {
 namespace {
 
 /// The length of the WAL at which a connection of ours checkpoints after its own commit.
-std::int64_t usual_wal(const SqliteOptions& options) { return std::int64_t{options.checkpoint_pages} * 4096; }
+std::int64_t checkpoint_threshold_bytes(const SqliteOptions& options) {
+  return std::int64_t{options.checkpoint_pages} * 4096;
+}
 
 /// Returns that length, or less if the disk of a bounded store has no room for it.
 std::int64_t longest_wal(const SqliteOptions& options, const std::string& path) {
-  if (options.max_events == 0 && options.max_bytes == 0) return usual_wal(options);
-  return std::min(usual_wal(options), DiskShare(path).longest_wal());
+  if (options.max_events == 0 && options.max_bytes == 0) return checkpoint_threshold_bytes(options);
+  return std::min(checkpoint_threshold_bytes(options), DiskShare(path).longest_wal());
 }
 
 /// Keeps the file and its WAL within their limits. It remembers which attempts did not help, so that it does not repeat
@@ -44,13 +46,13 @@ class FileMaintenance {
   /// Returns after how long to look again even if nothing is written, because something had to be put off.
   [[nodiscard]] Duration retry_in() const {
     const Duration checkpoint = retry_in_ > Duration{0} ? retry_in_ : Duration::max();
-    return is_room_put_off_
-               ? std::min(checkpoint, std::max<Duration>(room_at_ - steady_time(), std::chrono::milliseconds{50}))
-               : checkpoint;
+    return is_making_room_postponed_ ? std::min(checkpoint, std::max<Duration>(next_room_attempt_at_ - steady_time(),
+                                                                               std::chrono::milliseconds{50}))
+                                     : checkpoint;
   }
   void cancel_retries() {
     retry_in_ = Duration{0};
-    is_room_put_off_ = false;
+    is_making_room_postponed_ = false;
   }
 
   /// Runs `work`, and logs a failure unless it is the same as the last one.
@@ -74,13 +76,13 @@ class FileMaintenance {
     const std::int64_t usual = longest_wal(store.options(), connection.real_path());
     const std::int64_t end = connection.unmoved_wal_end();
     const bool is_retry = retry_in_ > Duration{0} && steady_time() >= retry_at_;
-    if (end < tried_at_) tried_at_ = 0;
-    if (!is_retry && end < std::max(usual, tried_at_) + usual / 8) return;
-    tried_at_ = end;
+    if (end < wal_end_at_last_checkpoint_) wal_end_at_last_checkpoint_ = 0;
+    if (!is_retry && end < std::max(usual, wal_end_at_last_checkpoint_) + usual / 8) return;
+    wal_end_at_last_checkpoint_ = end;
     retry_in_ = std::clamp<Duration>(2 * retry_in_, std::chrono::milliseconds{50}, std::chrono::minutes{1});
     retry_at_ = steady_time() + retry_in_;
     // On a full disk, the file can only grow into the reserve.
-    const bool needs_reserve = usual < usual_wal(store.options());
+    const bool needs_reserve = usual < checkpoint_threshold_bytes(store.options());
     if (!needs_reserve &&
         !connection.checkpoint(std::min<Duration>(store.options().busy_timeout, std::chrono::seconds{1})))
       return;
@@ -88,7 +90,7 @@ class FileMaintenance {
     const bool is_long = static_cast<std::int64_t>(connection.wal_bytes()) > 2 * usual;
     if (needs_reserve || is_long) {
       if (!store.reserve().empty_wal()) return;
-      tried_at_ = 0;
+      wal_end_at_last_checkpoint_ = 0;
     }
     retry_in_ = Duration{0};
     store.reserve().tend();
@@ -96,9 +98,9 @@ class FileMaintenance {
 
   /// Makes room for the events that plain SQL inserts.
   void make_room(Store& store, bool may_drop) {
-    if (std::exchange(may_drop_, may_drop) != may_drop) room_at_ = Duration{0};
-    is_room_put_off_ = steady_time() < room_at_;
-    if (is_room_put_off_) return;
+    if (std::exchange(last_try_could_drop_events_, may_drop) != may_drop) next_room_attempt_at_ = Duration{0};
+    is_making_room_postponed_ = steady_time() < next_room_attempt_at_;
+    if (is_making_room_postponed_) return;
     const auto is_short = [&] { return is_short_of_room(store.table().upkeep(), store.bounds()); };
     if (!store.bounds().any() || !store.read("make room", is_short)) return;
     // If the disk lacks headroom, finished events are purged to restore it, whichever file has taken the space.
@@ -114,7 +116,7 @@ class FileMaintenance {
       if (!may_drop) bounds.on_full = OnFull::reject;
       if (!Buffer(store.table().upkeep(), bounds, std::nullopt).shrink(most)) return false;
       // A search that was in vain has held the write lock, so the next one waits much longer than it took.
-      if (is_short()) room_at_ = steady_time() + 50 * (steady_time() - begun);
+      if (is_short()) next_room_attempt_at_ = steady_time() + 50 * (steady_time() - begun);
       return true;
     };
     bool is_done = false;
@@ -136,13 +138,14 @@ class FileMaintenance {
       returned = static_cast<std::int64_t>(shrink_file(store, pages));
   }
 
-  std::int64_t tried_at_{0};  ///< The WAL ended here at the last checkpoint, and has not started over since.
+  std::int64_t wal_end_at_last_checkpoint_{
+      0};  ///< The WAL ended here at the last checkpoint, and has not started over since.
   Duration retry_in_{0};
   Duration retry_at_{0};
-  Duration room_at_{0};                   ///< Not enough could be freed, so the next try waits until this time.
+  Duration next_room_attempt_at_{0};      ///< Not enough could be freed, so the next try waits until this time.
   std::int64_t allowed_size_{INT64_MAX};  ///< The file had this size while the disk had its headroom, or at the start.
-  bool is_room_put_off_{false};
-  bool may_drop_{false};  ///< As at the last try.
+  bool is_making_room_postponed_{false};
+  bool last_try_could_drop_events_{false};  ///< As at the last try.
   std::string last_error_;
 };
 
@@ -159,26 +162,26 @@ void check_file(Store& store, Check check) {
 
 /// Returns how to check a file that is suspected of damage. A store that quarantines uses the same check as at its
 /// opening.
-Check check_for_suspicion(const SqliteOptions& options) {
+Check check_kind_for_suspect_file(const SqliteOptions& options) {
   return options.quarantine && !options.salvage ? Check::whole : Check::thorough;
 }
 
 /// Runs the thread that waits for writes to the file, for as long as this object lives.
-class FileWatch {
+class FileWatchThread {
  public:
-  explicit FileWatch(const Store& relays)
-      : options_(relays.options()), asked_(relays.asked_options()), path_(real_path_of(options_.path)) {
-    asked_.mode = OpenMode::read_write;
-    asked_.verify = false;
+  explicit FileWatchThread(const Store& relays)
+      : options_(relays.options()), requested_options_(relays.requested_options()), path_(real_path_of(options_.path)) {
+    requested_options_.mode = OpenMode::read_write;
+    requested_options_.verify = false;
     wakeup_.follow(path_ + "-wal");
     thread_ = detail::start_thread([this] { run(); });
   }
-  ~FileWatch() {
+  ~FileWatchThread() {
     wakeup_.wake();
     thread_.join();
   }
-  FileWatch(const FileWatch&) = delete;
-  FileWatch& operator=(const FileWatch&) = delete;
+  FileWatchThread(const FileWatchThread&) = delete;
+  FileWatchThread& operator=(const FileWatchThread&) = delete;
 
  private:
   static constexpr Duration kRest = std::chrono::milliseconds{5};  // Short, as the WAL may grow unseen meanwhile.
@@ -196,7 +199,7 @@ class FileWatch {
   }
 
   /// Opens the thread's own connection at its first use, since most relays never need it.
-  Store& store() { return store_ ? *store_ : store_.emplace(asked_); }
+  Store& store() { return store_ ? *store_ : store_.emplace(requested_options_); }
 
   // Plain SQL reports no damage, and neither do the application's own statements.
   void check_damage_if_due() {
@@ -206,7 +209,7 @@ class FileWatch {
     next_check_ = now + kCheckEvery;
     not_before_ = now + kCheckAgain;
     const bool has_reason = is_suspected || !known_damage(path_).empty();
-    check_file(store(), has_reason ? check_for_suspicion(options_) : Check::routine);
+    check_file(store(), has_reason ? check_kind_for_suspect_file(options_) : Check::routine);
     not_before_ = now;
   }
 
@@ -214,8 +217,8 @@ class FileWatch {
     const std::int64_t wal = length_of(path_ + "-wal");
     const bool is_large =
         options_.max_bytes != 0 && static_cast<std::uint64_t>(length_of(path_) + wal) > options_.max_bytes / 2;
-    const bool is_disk_low = longest_wal(options_, path_) < usual_wal(options_);
-    if (wal <= usual_wal(options_) && !is_large && !is_disk_low) return maintenance_.cancel_retries();
+    const bool is_disk_low = longest_wal(options_, path_) < checkpoint_threshold_bytes(options_);
+    if (wal <= checkpoint_threshold_bytes(options_) && !is_large && !is_disk_low) return maintenance_.cancel_retries();
     Store& open = store();
     open.follow_rules();
     open.guarded("checkpoint", [&] {
@@ -229,7 +232,7 @@ class FileWatch {
   }
 
   SqliteOptions options_;
-  SqliteOptions asked_;
+  SqliteOptions requested_options_;
   std::string path_;
   FileMaintenance maintenance_;
   std::optional<Store> store_;
@@ -248,7 +251,7 @@ void tend_shared_file(Store& store) noexcept {
   FileMaintenance maintenance;
   maintenance.attempt(store.options(), [&] {
     if (is_damage_suspected(real_path_of(store.options().path)))
-      check_file(store, check_for_suspicion(store.options()));
+      check_file(store, check_kind_for_suspect_file(store.options()));
     store.follow_rules();
     store.guarded("checkpoint", [&] { maintenance.tend(store, true); });
   });
@@ -256,7 +259,7 @@ void tend_shared_file(Store& store) noexcept {
 
 std::shared_ptr<void> watch_shared_file(Store& store) {
   if (store.options().mode == OpenMode::read_only) return nullptr;
-  return std::make_shared<FileWatch>(store);
+  return std::make_shared<FileWatchThread>(store);
 }
 
 }  // namespace waybill::sqlite

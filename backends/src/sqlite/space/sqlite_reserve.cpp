@@ -1,3 +1,7 @@
+// Keeps disk space in reserve, in a file named `PATH-reserve`, and gives it back when needed, so that a SQLite store
+// can still deliver and purge events on a full disk. Without free space SQLite can't checkpoint its WAL, and so can't
+// even delete rows.
+
 #include "sqlite/space/sqlite_reserve.hpp"
 
 #include <fcntl.h>
@@ -70,7 +74,7 @@ std::int64_t allocated_to(const std::string& path) {
   return ::stat(path.c_str(), &info) == 0 ? std::int64_t{info.st_blocks} * 512 : 0;
 }
 
-std::int64_t most_reserved(const SqliteOptions& options) {
+std::int64_t max_reserve_bytes(const SqliteOptions& options) {
   if (options.mode == OpenMode::read_only) return 0;
   const std::uint64_t bound = options.max_bytes != 0 ? wal_share(options.max_bytes) : kLargestReserve;
   return static_cast<std::int64_t>(std::min({options.reserve, bound, kLargestReserve}));
@@ -78,7 +82,9 @@ std::int64_t most_reserved(const SqliteOptions& options) {
 
 }  // namespace
 
-std::int64_t room_beside(const std::string& store) { return disk_of(store).free + length_of(store + kReserveSuffix); }
+std::int64_t free_bytes_including_reserve(const std::string& store) {
+  return disk_of(store).free + length_of(store + kReserveSuffix);
+}
 
 void release_reserve(const std::string& store, std::int64_t wanted) {
   const std::int64_t missing = wanted - disk_of(store).free;
@@ -124,11 +130,11 @@ Reserve::Reserve(Connection& connection, const SqliteOptions& options)
       options_(options),
       outbox_(connection.statements()),
       path_(connection.real_path()),
-      max_reserve_(most_reserved(options)) {}
+      max_reserve_(max_reserve_bytes(options)) {}
 
 std::int64_t Reserve::held() const { return length_of(path_ + kReserveSuffix); }
 
-bool Reserve::is_low() { return low_ = max_reserve_ != 0 && disk_of(path_).free < 4 * max_reserve_; }
+bool Reserve::is_low() { return is_disk_low_ = max_reserve_ != 0 && disk_of(path_).free < 4 * max_reserve_; }
 
 Reserve::Sizes Reserve::measure() {
   const DiskSpace disk = disk_of(path_);
@@ -150,34 +156,34 @@ Reserve::Sizes Reserve::measure() {
 }
 
 void Reserve::begin(bool draw) {
-  drawn_ = false;
+  is_using_reserve_ = false;
   if (!is_low()) return;
-  at_begin_ = measure();
-  drawn_ = draw;
-  if (draw) release_space(at_begin_.wal_fits() ? at_begin_.growth : 0);
+  sizes_at_begin_ = measure();
+  is_using_reserve_ = draw;
+  if (draw) release_space(sizes_at_begin_.wal_fits() ? sizes_at_begin_.growth : 0);
 }
 
 std::string Reserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
   // A reason no longer than the owner's name, which it replaces, does not lengthen the row.
-  std::size_t end = at_begin_.room() < at_begin_.to_work ? owner.size() : kBrief;
-  if (kept.size() <= end || !is_scarce()) return kept;
+  std::size_t end = sizes_at_begin_.room() < sizes_at_begin_.to_work ? owner.size() : kBrief;
+  if (kept.size() <= end || !may_lack_room_to_deliver()) return kept;
   while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // Do not cut within a character.
   return kept.substr(0, end);
 }
 
 void Reserve::admit(Purpose purpose) {
-  if (low_) require_room(purpose);
-  if (!drawn_) return;
+  if (is_disk_low_) require_room(purpose);
+  if (!is_using_reserve_) return;
   // The commit releases the lock, so all but its last pages are written before it.
   if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
     throw_error(code, "sqlite", sqlite3_errstr(code));
-  reclaim_space(4 * std::max(at_begin_.page, 4 * kKiB));  // A disk allocates whole blocks.
+  reclaim_space(4 * std::max(sizes_at_begin_.page, 4 * kKiB));  // A disk allocates whole blocks.
 }
 
 void Reserve::give_up() {
-  if (!drawn_) return;
+  if (!is_using_reserve_) return;
   if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal();
   reclaim_space();
 }
@@ -198,7 +204,7 @@ void Reserve::reclaim_space(std::int64_t except) {
 void Reserve::require_room(Purpose purpose) {
   const Sizes sizes = measure();
   // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
-  if (sizes.file <= at_begin_.file || (purpose != Purpose::append && !at_begin_.wal_fits())) return;
+  if (sizes.file <= sizes_at_begin_.file || (purpose != Purpose::append && !sizes_at_begin_.wal_fits())) return;
   std::int64_t needed = sizes.growth;
   if (purpose == Purpose::append) needed += sizes.to_deliver;
   if (purpose == Purpose::change) needed += sizes.to_work / 2;
@@ -210,7 +216,7 @@ void Reserve::require_room(Purpose purpose) {
 
 void Reserve::tend() noexcept {
   const bool outgrown = connection_.wal_pages() > covered_wal_pages_;
-  if (max_reserve_ == 0 || (tended_++ % kTendEvery != 0 && !low_ && !outgrown)) return;
+  if (max_reserve_ == 0 || (tend_call_count_++ % kTendEvery != 0 && !is_disk_low_ && !outgrown)) return;
   if (outgrown) covered_wal_pages_ = 2 * connection_.wal_pages();
   try {
     // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
@@ -218,15 +224,16 @@ void Reserve::tend() noexcept {
       try_empty_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
     refill();
   } catch (const std::exception&) {
-    tended_ = 0;  // The commit stands, and the next write meets the error.
+    tend_call_count_ = 0;  // The commit stands, and the next write meets the error.
   }
 }
 
 void Reserve::refill() {
   Sizes sizes = measure();
   if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // The other writers may be root as well.
-  const std::int64_t share = low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
-  const std::int64_t wanted = (low_ && sizes.wal_fits() ? sizes.growth : 0) +
+  const std::int64_t share =
+      is_disk_low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
+  const std::int64_t wanted = (is_disk_low_ && sizes.wal_fits() ? sizes.growth : 0) +
                               std::min(max_reserve_ - max_reserve_ / 32, std::max(share, sizes.to_deliver));
   const std::int64_t now = held();
   const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.

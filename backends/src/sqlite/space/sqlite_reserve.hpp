@@ -18,7 +18,7 @@ namespace waybill::sqlite {
 enum class Purpose { append, change, settle, remove, make_room };
 
 /// Returns the free bytes of the store's disk, plus its reserve.
-[[nodiscard]] std::int64_t room_beside(const std::string& store);
+[[nodiscard]] std::int64_t free_bytes_including_reserve(const std::string& store);
 /// Shrinks the reserve until the disk has `wanted` bytes free, or the reserve is used up.
 void release_reserve(const std::string& store, std::int64_t wanted);
 /// Frees space on a full disk for the WAL index, which even a reader needs. Call it with the real path before opening.
@@ -71,16 +71,18 @@ class Reserve {
   bool empty_wal();
 
   /// Returns whether, at begin(), there may have been too little space to deliver all pending events.
-  [[nodiscard]] bool is_scarce() const noexcept { return low_ && at_begin_.room() < at_begin_.to_deliver; }
+  [[nodiscard]] bool may_lack_room_to_deliver() const noexcept {
+    return is_disk_low_ && sizes_at_begin_.room() < sizes_at_begin_.to_deliver;
+  }
   /// Truncates a reason to the space there was at begin(). In its row, the reason takes the place of `owner`.
   [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
   /// Announces that the transaction will lengthen so many rows, each of which may split its page.
   void expect_rows(std::size_t rows) noexcept {
-    at_begin_.to_deliver += static_cast<std::int64_t>(rows) * at_begin_.page;
+    sizes_at_begin_.to_deliver += static_cast<std::int64_t>(rows) * sizes_at_begin_.page;
   }
   /// Returns how many pages the transaction may spend on work that can wait.
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
-    return low_ ? at_begin_.room() / at_begin_.page / 8 : std::numeric_limits<std::int64_t>::max();
+    return is_disk_low_ ? sizes_at_begin_.room() / sizes_at_begin_.page / 8 : std::numeric_limits<std::int64_t>::max();
   }
   [[nodiscard]] std::int64_t held() const;
 
@@ -110,11 +112,11 @@ class Reserve {
   Statements& outbox_;
   std::string path_;
   std::int64_t max_reserve_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
-  bool low_{false};
-  bool drawn_{false};                    ///< The running transaction uses the reserve.
+  bool is_disk_low_{false};
+  bool is_using_reserve_{false};         ///< The running transaction uses the reserve.
   std::int64_t size_before_release_{0};  ///< The reserve's size before release_space().
-  Sizes at_begin_;                       ///< The sizes at begin(). They are measured only on a disk that is low.
-  std::uint64_t tended_{0};
+  Sizes sizes_at_begin_;                 ///< The sizes at begin(). They are measured only on a disk that is low.
+  std::uint64_t tend_call_count_{0};
   int covered_wal_pages_{128};  ///< A longer WAL needs a larger reserve.
 };
 

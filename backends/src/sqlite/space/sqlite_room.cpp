@@ -1,3 +1,6 @@
+// Works out how much more a size-limited SQLite store may hold, given `max_bytes`, the free space on its disk, and the
+// size of the application's own tables in the same file.
+
 #include "sqlite/space/sqlite_room.hpp"
 
 #include <algorithm>
@@ -42,13 +45,13 @@ Room::Room(Statements& statements, sqlite3* db, std::uint64_t max_bytes)
     : statements_(statements),
       db_(db),
       max_bytes_(max_bytes == 0 ? kNoLimit : static_cast<std::int64_t>(std::min<std::uint64_t>(max_bytes, kNoLimit))),
-      share_(max_bytes_ - static_cast<std::int64_t>(wal_share(static_cast<std::uint64_t>(max_bytes_)))),
-      disk_(sqlite3_db_filename(db, "main")) {
+      file_share_bytes_(max_bytes_ - static_cast<std::int64_t>(wal_share(static_cast<std::uint64_t>(max_bytes_)))),
+      disk_budget_(sqlite3_db_filename(db, "main")) {
   const std::int64_t recorded = counter(statements, kApplicationBytes);
-  if (recorded <= share_ / 2) return;
+  if (recorded <= file_share_bytes_ / 2) return;
   // The application may have emptied its tables since, so the record lets the file grow only a little further.
   const std::int64_t growth = file_bytes(statements).size - counter(statements, kMeasuredAt);
-  if (growth >= 0 && growth <= max_bytes_ / 16) application_ = recorded;
+  if (growth >= 0 && growth <= max_bytes_ / 16) application_bytes_ = recorded;
 }
 
 void Room::measure() {
@@ -56,7 +59,7 @@ void Room::measure() {
   Statements file(driver_of(db_));
   const TableNames own = own_tables(file.driver());
   const std::vector<std::string_view> names(own.begin(), own.end());
-  application_ = 0;
+  application_bytes_ = 0;
   if (first_integer(file.get(texts::has_other_tables).add_list(names)) == 0) return;
   const std::int64_t used = file_bytes(file).used();
   const std::int64_t recorded = counter(statements_, kApplicationBytes);
@@ -68,7 +71,7 @@ void Room::measure() {
       return first_integer(file.get(texts::pages_of_other_tables).add_list(names).add(most));
     });
     if (pages && *pages < most) {
-      application_ = bytes_read_ = *pages * page;
+      application_bytes_ = bytes_read_ = *pages * page;
       return;
     }
   }
@@ -76,15 +79,17 @@ void Room::measure() {
       {ErrorCode::schema}, [&] { return first_integer(file.get(texts::bytes_of_tables).add_list(names)); });
   if (!own_bytes) own_bytes = committed_bytes_of(db_, own);
   bytes_read_ = own_bytes.value_or(0);
-  application_ = own_bytes ? std::max<std::int64_t>(0, used - *own_bytes) : recorded;
+  application_bytes_ = own_bytes ? std::max<std::int64_t>(0, used - *own_bytes) : recorded;
 }
 
 void Room::record() {
-  set_counter(statements_, kApplicationBytes, application_);
-  if (application_ > share_ / 2) set_counter(statements_, kMeasuredAt, file_bytes(statements_).size);
+  set_counter(statements_, kApplicationBytes, application_bytes_);
+  if (application_bytes_ > file_share_bytes_ / 2) set_counter(statements_, kMeasuredAt, file_bytes(statements_).size);
 }
 
-std::int64_t Room::largest_by_limit() const noexcept { return std::max(share_, application_ + share_ / 2); }
+std::int64_t Room::largest_by_limit() const noexcept {
+  return std::max(file_share_bytes_, application_bytes_ + file_share_bytes_ / 2);
+}
 
 std::int64_t Room::left() const {
   return file_bytes(statements_).room(std::min(largest_by_limit(), largest_on_disk()));
@@ -92,7 +97,7 @@ std::int64_t Room::left() const {
 
 // The removal must also fit into the WAL.
 std::int64_t Room::step() const noexcept {
-  return std::min({bytes_read_ / 32, max_bytes_ / 64, disk_.longest_wal() / 4});
+  return std::min({bytes_read_ / 32, max_bytes_ / 64, disk_budget_.longest_wal() / 4});
 }
 
 }  // namespace waybill::sqlite

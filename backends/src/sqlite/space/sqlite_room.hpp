@@ -34,16 +34,18 @@ class Room {
   /// Within a write transaction, after measure(): saves the result for later transactions.
   void record();
   /// Leaves the disk so much more for the WAL of this transaction.
-  void expect_wal(std::int64_t bytes) noexcept { wal_ = bytes; }
+  void expect_wal(std::int64_t bytes) noexcept { expected_wal_bytes_ = bytes; }
 
   /// Returns the largest size that `max_bytes` allows. The application's tables count for at most half of the file's
   /// share. If they are larger, the limit grows with them, since removing events would not help.
   [[nodiscard]] std::int64_t largest_by_limit() const noexcept;
-  [[nodiscard]] std::int64_t largest_on_disk() const noexcept { return disk_.largest_file() - wal_; }
+  [[nodiscard]] std::int64_t largest_on_disk() const noexcept {
+    return disk_budget_.largest_file() - expected_wal_bytes_;
+  }
   /// Returns how many more bytes the file can take under both `max_bytes` and the disk's limit.
   [[nodiscard]] std::int64_t left() const;
-  [[nodiscard]] std::int64_t application() const noexcept { return application_; }
-  [[nodiscard]] const DiskShare& disk() const noexcept { return disk_; }
+  [[nodiscard]] std::int64_t application() const noexcept { return application_bytes_; }
+  [[nodiscard]] const DiskShare& disk() const noexcept { return disk_budget_; }
   /// Returns how much more than is needed should be freed after measure(). The next removal needs a new measurement,
   /// and this keeps their cost in proportion to what is written.
   [[nodiscard]] std::int64_t step() const noexcept;
@@ -52,10 +54,10 @@ class Room {
   Statements& statements_;
   sqlite3* db_;
   std::int64_t max_bytes_;
-  std::int64_t share_;  ///< The part of max_bytes that is for the file.
-  DiskShare disk_;
-  std::int64_t wal_{0};
-  std::int64_t application_{0};
+  std::int64_t file_share_bytes_;  ///< The part of max_bytes that is for the file.
+  DiskShare disk_budget_;
+  std::int64_t expected_wal_bytes_{0};
+  std::int64_t application_bytes_{0};
   std::int64_t bytes_read_{0};  ///< What measure() has cost.
 };
 

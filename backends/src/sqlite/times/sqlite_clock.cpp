@@ -1,4 +1,5 @@
-// Implements WaitRows (clock_watch.hpp) for a SQLite store.
+// Gives ClockWatch (common/times/clock_watch.hpp) access to the leases and retry times of a SQLite store, so that it
+// can restart them when the clock is set.
 
 #include "common/times/stored_waits.hpp"
 #include "sqlite/sqlite_operations.hpp"
@@ -6,9 +7,9 @@
 namespace waybill::sqlite {
 namespace {
 
-class Waits final : public backends::StoredWaits {
+class SqliteWaitRows final : public backends::StoredWaits {
  public:
-  explicit Waits(Store& store) : StoredWaits(store), store_(store) {}
+  explicit SqliteWaitRows(Store& store) : StoredWaits(store), store_(store) {}
 
   Timestamp now() override { return store_.now(); }
 
@@ -19,7 +20,7 @@ class Waits final : public backends::StoredWaits {
     return count;
   }
 
-  std::vector<ExpiredLease> run_out(std::size_t limit) override {
+  std::vector<ExpiredLease> list_expired_leases(std::size_t limit) override {
     return store_.guarded("expired",
                           [&] { return rows_of(store_.rows().named("expired").add_now().add(limit), read_lease); });
   }
@@ -33,7 +34,7 @@ class Waits final : public backends::StoredWaits {
                              {{"index", index}, {"status", number}, {"end", lease ? "lock_until" : "next_retry_time"}});
   }
 
-  Statement& add_place(Statement& query, const backends::WaitPlace& below) override {
+  Statement& add_place(Statement& query, const backends::WaitIndexPosition& below) override {
     return query.add(below.end, below.id);
   }
 
@@ -42,6 +43,6 @@ class Waits final : public backends::StoredWaits {
 
 }  // namespace
 
-std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<Waits>(store); }
+std::unique_ptr<backends::WaitRows> waits_of(Store& store) { return std::make_unique<SqliteWaitRows>(store); }
 
 }  // namespace waybill::sqlite

@@ -1,3 +1,7 @@
+// The SQL functions waybill_time() and waybill_time_like(), which read and write the times in an application's existing
+// SQLite table. SQLite has no type for times, so they recognise the numbers and texts that various drivers write. Each
+// such format is a "form".
+
 #include "sqlite/times/sqlite_time_forms.hpp"
 
 #include <sqlite3.h>
@@ -42,16 +46,16 @@ struct TimeForm {
   std::string_view zone_words{};  ///< The text after the time of day that names its zone.
 };
 
-struct ReadTime {
+struct ParsedTime {
   Timestamp time;
   TimeForm form;
 };
 
-ReadTime time_of_count(std::int64_t count) {
+ParsedTime time_of_count(std::int64_t count) {
   using Unit = TimeForm::Unit;
   const auto below = [&](std::int64_t end) { return count < end && count > -end; };
   const auto in = [&](Unit unit, std::int64_t micros) {
-    return ReadTime{Timestamp{Duration{micros}}, {.unit = unit, .is_usable_sample = count >= kSmallestUsableSample}};
+    return ParsedTime{Timestamp{Duration{micros}}, {.unit = unit, .is_usable_sample = count >= kSmallestUsableSample}};
   };
   if (below(kEndOfSeconds)) return in(Unit::seconds, count * 1'000'000);
   if (below(kEndOfMillis)) return in(Unit::millis, count * 1000);
@@ -60,14 +64,14 @@ ReadTime time_of_count(std::int64_t count) {
   return in(Unit::nanos, count / 1000);
 }
 
-std::optional<ReadTime> time_of_real(double value) {
+std::optional<ParsedTime> time_of_real(double value) {
   if (!(std::abs(value) < 9e18)) return std::nullopt;
   if (value >= 1 && value < kEndOfJulianDays) {  // They are exact to the millisecond.
     const std::chrono::milliseconds since{static_cast<std::int64_t>((value - kJulianDayOf1970) * 86'400'000.0 + 0.5)};
-    return ReadTime{Timestamp{since}, {.unit = TimeForm::Unit::julian_days, .real = true}};
+    return ParsedTime{Timestamp{since}, {.unit = TimeForm::Unit::julian_days, .real = true}};
   }
   const auto whole = static_cast<std::int64_t>(value);
-  ReadTime read = time_of_count(whole);
+  ParsedTime read = time_of_count(whole);
   const double unit = read.form.unit == TimeForm::Unit::seconds  ? 1e6
                       : read.form.unit == TimeForm::Unit::millis ? 1e3
                                                                  : 0;
@@ -129,9 +133,9 @@ bool read_zone_words(TextCursor& text, TimeForm& form) {
   return text.done() || (form.has_offset && (text.skip(" ") || text.skip("[")));
 }
 
-std::optional<ReadTime> time_of_text(std::string_view whole, const TimeZone& zone) {
+std::optional<ParsedTime> time_of_text(std::string_view whole, const TimeZone& zone) {
   TextCursor text(whole);
-  ReadTime read;
+  ParsedTime read;
   const std::optional<Day> day = read_date(text, read.form);
   if (!day) return std::nullopt;
   read.time = *day;
@@ -149,7 +153,7 @@ std::optional<ReadTime> time_of_text(std::string_view whole, const TimeZone& zon
 }
 
 /// Reads a number that a column of the type TEXT has converted to text.
-std::optional<ReadTime> time_of_digits(sqlite3_value* value, std::string_view text) {
+std::optional<ParsedTime> time_of_digits(sqlite3_value* value, std::string_view text) {
   std::int64_t count = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
   if (error != std::errc{}) return std::nullopt;
@@ -159,14 +163,14 @@ std::optional<ReadTime> time_of_digits(sqlite3_value* value, std::string_view te
   return is_real ? time_of_real(sqlite3_value_double(value)) : std::nullopt;
 }
 
-std::optional<ReadTime> time_of_value(sqlite3_value* value, const TimeZone& zone) {
+std::optional<ParsedTime> time_of_value(sqlite3_value* value, const TimeZone& zone) {
   const int type = sqlite3_value_type(value);
   if (type == SQLITE_INTEGER) return time_of_count(sqlite3_value_int64(value));
   if (type == SQLITE_FLOAT) return time_of_real(sqlite3_value_double(value));
   const auto* bytes = reinterpret_cast<const char*>(sqlite3_value_text(value));
   if (bytes == nullptr) return std::nullopt;
   const std::string_view text(bytes, static_cast<std::size_t>(sqlite3_value_bytes(value)));
-  const std::optional<ReadTime> read = time_of_text(text, zone);
+  const std::optional<ParsedTime> read = time_of_text(text, zone);
   return read ? read : time_of_digits(value, text);
 }
 
@@ -179,7 +183,7 @@ std::string time_as_text(Timestamp time, const TimeForm& form, const TimeZone& z
   return text.append(form.zone_words);
 }
 
-void give_as_number(sqlite3_context* call, Timestamp time, const TimeForm& form) {
+void set_numeric_time_result(sqlite3_context* call, Timestamp time, const TimeForm& form) {
   using Unit = TimeForm::Unit;
   const std::int64_t micros = time.time_since_epoch().count();
   if (form.unit == Unit::julian_days)
@@ -197,37 +201,37 @@ void give_as_number(sqlite3_context* call, Timestamp time, const TimeForm& form)
 }
 
 /// Caches the zone that a function was last called with on its connection.
-struct KeptZone {
+struct CachedZone {
   std::string name;
   std::shared_ptr<const TimeZone> zone;
 };
 
 const TimeZone& zone_of_call(sqlite3_context* call, sqlite3_value* argument) {
-  KeptZone& kept = *static_cast<KeptZone*>(sqlite3_user_data(call));
+  CachedZone& kept = *static_cast<CachedZone*>(sqlite3_user_data(call));
   const auto* name = reinterpret_cast<const char*>(sqlite3_value_text(argument));
   if (name == nullptr || *name == '\0') name = "UTC";
   if (kept.name != name) kept = {name, TimeZone::named(name)};
   return *kept.zone;
 }
 
-void give_time(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
-  if (const std::optional<ReadTime> read = time_of_value(values[0], zone_of_call(call, values[1])))
+void sql_waybill_time(sqlite3_context* call, int /*count*/, sqlite3_value** values) {
+  if (const std::optional<ParsedTime> read = time_of_value(values[0], zone_of_call(call, values[1])))
     sqlite3_result_int64(call, read->time.time_since_epoch().count());
 }
 
-void give_time_like(sqlite3_context* call, int count, sqlite3_value** values) {
+void sql_waybill_time_like(sqlite3_context* call, int count, sqlite3_value** values) {
   if (count < 3 || sqlite3_value_type(values[0]) == SQLITE_NULL) return;
   const TimeZone& zone = zone_of_call(call, values[1]);
   const Timestamp time{
       Duration{std::clamp<std::int64_t>(sqlite3_value_int64(values[0]), -kEndOfMicros, kEndOfMicros - 1)}};
   TimeForm form{.unit = sqlite3_value_int(values[2]) != 0 ? TimeForm::Unit::micros : TimeForm::Unit::text};
   for (int sample = 3; sample < count; ++sample) {
-    const std::optional<ReadTime> read = time_of_value(values[sample], zone);
+    const std::optional<ParsedTime> read = time_of_value(values[sample], zone);
     if (!read || !read->form.is_usable_sample) continue;
     form = read->form;
     break;
   }
-  if (form.unit != TimeForm::Unit::text) return give_as_number(call, time, form);
+  if (form.unit != TimeForm::Unit::text) return set_numeric_time_result(call, time, form);
   const std::string text = time_as_text(time, form, zone);
   sqlite3_result_text64(call, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
 }
@@ -246,13 +250,13 @@ void without_exceptions(sqlite3_context* call, int count, sqlite3_value** values
 
 void add_time_functions(sqlite3* db) {
   const auto add = [&](const char* name, int arguments, auto* function) {
-    const auto forget = [](void* kept) { delete static_cast<KeptZone*>(kept); };
-    if (sqlite3_create_function_v2(db, name, arguments, SQLITE_UTF8 | SQLITE_DETERMINISTIC, new KeptZone, function,
+    const auto forget = [](void* kept) { delete static_cast<CachedZone*>(kept); };
+    if (sqlite3_create_function_v2(db, name, arguments, SQLITE_UTF8 | SQLITE_DETERMINISTIC, new CachedZone, function,
                                    nullptr, nullptr, forget) != SQLITE_OK)
       throw_last_error(db, "open");
   };
-  add("waybill_time", 2, &without_exceptions<give_time>);
-  add("waybill_time_like", -1, &without_exceptions<give_time_like>);
+  add("waybill_time", 2, &without_exceptions<sql_waybill_time>);
+  add("waybill_time_like", -1, &without_exceptions<sql_waybill_time_like>);
 }
 
 backends::Driver with_writers_zone(backends::Driver driver, std::string_view zone) {

@@ -1,3 +1,6 @@
+// Corrects times that an application has written into Waybill's SQLite tables in seconds, milliseconds or nanoseconds,
+// where the tables count microseconds since 1970.
+
 #include "sqlite/times/sqlite_units.hpp"
 
 #include <sqlite3.h>
@@ -28,7 +31,7 @@ std::optional<Timestamp> in_other_unit(Timestamp written) {
   return std::nullopt;
 }
 
-bool is_by_a_set_clock(Timestamp time) { return time >= kEarliestSetClock; }
+bool could_be_from_a_set_clock(Timestamp time) { return time >= kEarliestSetClock; }
 
 Event read_times(const Statement& row) {
   Event event;
@@ -41,9 +44,9 @@ Event read_times(const Statement& row) {
   return event;
 }
 
-class FileTimes final : public backends::StoreTimes {
+class SqliteStoreTimes final : public backends::StoreTimes {
  public:
-  explicit FileTimes(Store& store) : store_(store), counts_only_(store.table().traits().archive) {}
+  explicit SqliteStoreTimes(Store& store) : store_(store), counts_only_(store.table().traits().archive) {}
 
   std::string place() const override { return store_.options().path + " " + (model() ? model()->table : ""); }
   bool counts_only() const override { return counts_only_; }
@@ -97,23 +100,24 @@ class FileTimes final : public backends::StoreTimes {
 }  // namespace
 
 bool put_in_units(Event& event, Timestamp now) {
-  if (!is_by_a_set_clock(now)) return false;
+  if (!could_be_from_a_set_clock(now)) return false;
   const bool untouched = event.publish_status == Status::pending && !event.last_publish_time;
-  const bool clock_was_set = untouched && is_by_a_set_clock(event.update_time);
+  const bool clock_was_set = untouched && could_be_from_a_set_clock(event.update_time);
   bool changed = false;
   // Without other evidence only a recent time is corrected: a device writes the same in three seconds of its uptime.
   for (Timestamp* time : {&event.create_time, &event.update_time}) {
     const std::optional<Timestamp> meant = in_other_unit(*time);
     if (!meant || *meant > now + std::chrono::days{1}) continue;
-    if (!clock_was_set && !is_by_a_set_clock(*time) && *meant < now - std::chrono::days{30}) continue;
+    if (!clock_was_set && !could_be_from_a_set_clock(*time) && *meant < now - std::chrono::days{30}) continue;
     *time = *meant;
     changed = true;
   }
   // A release restores the event's earlier due time, which may date from before the clock was set.
-  const bool is_writers = !event.last_publish_time ||
-                          (event.publish_status == Status::failed && is_by_a_set_clock(*event.last_publish_time));
+  const bool is_writers = !event.last_publish_time || (event.publish_status == Status::failed &&
+                                                       could_be_from_a_set_clock(*event.last_publish_time));
   const std::optional<Timestamp> due = event.next_retry_time ? in_other_unit(*event.next_retry_time) : std::nullopt;
-  if (!due || !is_writers || !is_by_a_set_clock(event.create_time) || !is_by_a_set_clock(event.update_time))
+  if (!due || !is_writers || !could_be_from_a_set_clock(event.create_time) ||
+      !could_be_from_a_set_clock(event.update_time))
     return changed;
   event.next_retry_time = due;
   return true;
@@ -126,7 +130,7 @@ void write_times(Statements& statements, const Event& event) {
 }
 
 bool put_due_times_in_units(Statements& statements, Timestamp now) {
-  if (!is_by_a_set_clock(now)) return false;
+  if (!could_be_from_a_set_clock(now)) return false;
   const std::int64_t second = now.time_since_epoch() / std::chrono::seconds{1};
   Statement& query = statements.get(sql::sqlite::due_in_other_units);
   query.add(second, kLastSecond, second * 1000, kLastSecond * 1000);
@@ -138,7 +142,7 @@ bool put_due_times_in_units(Statements& statements, Timestamp now) {
 }
 
 std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode /*mode*/) {
-  return std::make_unique<FileTimes>(store);
+  return std::make_unique<SqliteStoreTimes>(store);
 }
 
 }  // namespace waybill::sqlite
