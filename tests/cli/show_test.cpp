@@ -49,8 +49,7 @@ TEST_CASE("show says where the event is and what happens next") {
   CHECK_THAT(sentence(cli, "dead"), Contains("dead: ") && Contains("waybill retry --store sqlite:a.db dead"));
   CHECK_THAT(cli.ok({"show", "dead"}), Contains("failed deliveries\n  20") && Contains("fail: boom\n"));
   CHECK_THAT(cli.ok({"show", "pending"}), !Contains("failed deliveries"));
-  CHECK_THAT(sentence(cli, "delivered"),
-             Contains("succeeded: delivered at 20") && Contains("go to stdout: (one line of JSON"));
+  CHECK_THAT(sentence(cli, "delivered"), Contains("succeeded: delivered at 20") && !Contains("stdout:"));
   CHECK_THAT(sentence(cli, "cancelled"), Contains("cancelled"));
 }
 

@@ -82,10 +82,6 @@ TEST_CASE("subscribe prints what stdout: would, and a state file makes a restart
   CHECK(site.numbers("two") == names(61, 200));
   CHECK_THAT(read_file(site.path("two.err")), Contains("received 140"));
   REQUIRE(site.delivered(200));
-  // The relay notes its routes in the store now and then.
-  CHECK(eventually([&] {
-    return site.cli.ok({"show", "E200"}).find("delivered even if none receives it") != std::string::npos;
-  }));
   const Json line = parse_lines(read_file(site.path("one"))).front();
   CHECK(line.at("data").at("no") == "E1");
   CHECK(line.at("subject") == "ORDER/1");

@@ -205,10 +205,10 @@ TEST_CASE_METHOD(ManyEndpoints, "the first dead event is logged at once, and tho
   append_for("wrong", 1);
   run_for(relay, 0s);
   CHECK(log.back() == "*: 1 is dead: 400");
-  log.clear();
   append_for("wrong", 3);
   run_for(relay, 9s);
-  CHECK(log.empty());
+  CHECK(log.back() == "* is failing: 400");
+  log.clear();
   run_for(relay, 1s);
   CHECK(log == std::vector<std::string>{"*: 4 and 2 more are dead: 400"});
 }

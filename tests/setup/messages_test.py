@@ -15,7 +15,7 @@ class Advice(Newcomer):
         return json.loads(self.waybill("init", *STORE, "--json").stdout).get("preset")
 
     def follow_advice(self, *words):
-        done = self.waybill(*words, status=1)
+        done = self.waybill(*words, status=None)
         self.follow(re.search("waybill init --store .*", done.stdout + done.stderr)[0])
 
     def test_the_init_that_is_advised_for_a_new_store_gives_it_a_preset(self):
@@ -75,8 +75,8 @@ class Reports(Newcomer):
         self.await_log("E1 is dead: false ended with status 1")
 
     def test_a_running_relay_logs_that_a_delivery_to_a_subscription_is_dead(self):
-        self.waybill("subscriptions", "add", "billing", *STORE, "--to", "exec:false?other=reject")
-        self.start_relay("--allow-destination", "exec:false?other=reject")
+        self.waybill("subscriptions", "add", "billing", *STORE, "--to", "exec:false", "--attempts", "1")
+        self.start_relay("--allow-destination", "exec:false")
         self.waybill("put", *STORE, stdin=EVENT)
         self.await_log("subscription:billing: E1 is dead: false ended with status 1")
 

@@ -9,6 +9,7 @@
 
 #include "waybill/partition_lease.hpp"
 
+#include <array>
 #include <bit>
 #include <map>
 #include <utility>
@@ -116,12 +117,19 @@ struct PartitionLease::Holdings {
 };
 
 std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
-  constexpr std::uint32_t kPolynomial = 0xEDB88320U;
+  // It is CRC-32, by a table with the remainder of each byte, since a relay needs it for every event.
+  static constexpr auto kRemainders = [] {
+    constexpr std::uint32_t kPolynomial = 0xEDB88320U;
+    std::array<std::uint32_t, 256> remainders{};
+    for (std::uint32_t byte = 0; byte < remainders.size(); ++byte) {
+      std::uint32_t crc = byte;
+      for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1U) != 0 ? kPolynomial : 0U);
+      remainders[byte] = crc;
+    }
+    return remainders;
+  }();
   std::uint32_t crc = ~std::uint32_t{0};
-  for (const char byte : aggregate_id) {
-    crc ^= static_cast<unsigned char>(byte);
-    for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ ((crc & 1U) != 0 ? kPolynomial : 0U);
-  }
+  for (const char byte : aggregate_id) crc = (crc >> 8) ^ kRemainders[(crc ^ static_cast<unsigned char>(byte)) & 0xFFU];
   return ~crc;
 }
 
