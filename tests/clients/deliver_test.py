@@ -116,7 +116,7 @@ class Deliver(unittest.TestCase):
     def test_an_error_has_the_programs_message(self) -> None:
         self.assertRegex(self.error(self.folder / "none.db"), r"failed with status 1\n.*none.db' does not exist")
         add(self.url, "E1", binary("!"))
-        self.assertRegex(self.error(self.url), r"failed with status 3\n.*is not base64\n.*1 event died")
+        self.assertRegex(self.error(self.url), r"failed with status 3\n(.*is not base64\n)+.*1 event died")
         self.assertEqual(self.numbers(self.url), [])
 
     def test_an_open_transaction_on_sqlite_ends_in_a_time_out_and_loses_nothing(self) -> None:
