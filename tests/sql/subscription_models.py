@@ -32,9 +32,9 @@ def unqueued(w):
     return [e.id for e in w.event if e.id not in owed]
 
 
-def least_by_subscription(rows_of_table, column):
-    ids = {row.subscription for row in rows_of_table}
-    return [(one, min(getattr(row, column) for row in rows_of_table if row.subscription == one)) for one in ids]
+def first_dues(w):
+    return [(one.id, min((row.due for row in w.held if row.subscription == one.id), default=None))
+            for one in w.subscription if one.id in SOME]
 
 
 def with_marks(keep, direction=1):
@@ -120,8 +120,7 @@ case("delivery_counts", delivery_counts, [], columns=4)
 case("queue_front", own("queue", limit=LIMIT), mysql=[1, LIMIT])
 case("queue_erase_pairs", rows(lambda row: (row.subscription, row.event_id) in {(1, 2), (2, 3)}, event_id, "queue"),
      mysql=[], shows="event_id", names={"rows": "(1, 2), (2, 3)"})
-case("held_first_dues", lambda w: least_by_subscription([row for row in w.held if row.subscription in SOME], "due"),
-     mysql=[], columns=2)
+case("held_first_dues", first_dues, mysql=[], columns=2)
 case("marks_between", rows(lambda mark: mark.event_table == "a" and 3 <= mark.event_id <= 9,
                            lambda mark: ("a", mark.event_id), "mark"), mysql=[3, 9], columns=2, names={"list": "'a'"})
 case("held_by_time", own("held", lambda row: row.due < 3, by="due", limit=99), [1, 3, 99])
