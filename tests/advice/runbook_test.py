@@ -13,7 +13,8 @@ COMMANDS = set(re.findall(r"`waybill ([^`…]*)`", PAGES))
 ONLY_READS = re.compile(r"(check|doctor|list|show|stats|who)\b(?! --(at|from))|relay --check|init --dry-run")
 # The pages only mention these, or other tests follow them (README.md).
 NOT_HERE = {"relay", "serve", "consume", "put", "subscribe", "keygen", "reconcile", "try", "retry", "cancel", "show",
-            "consume --forget NAME", "check --at ADDRESS", "doctor --from URL", "consume URL --store STORE --adopt"}
+            "consume --forget NAME", "check --at ADDRESS", "doctor --from URL", "consume URL --store STORE --adopt",
+            "init --preset production"}
 CHECK = "waybill check --age-warn 1us --down-warn 1us"
 
 
@@ -203,8 +204,8 @@ RUNBOOKS = [
     Case("down", "try NAME"),
     Case("subscribe down", "try ROUTE"),
     Case("subscribe down", "subscriptions remove NAME", (1, 2)),
-    Case("failing", "pause NAME; resume NAME; retry --status failed"),
-    Case("subscribe paused", "pause ROUTE; resume ROUTE"),
+    Case("failing", "retry --status failed"),
+    Case("subscribe paused", "resume NAME"),
     Case("blocked", "retry EVENT_NO"),
     Case("blocked", "cancel EVENT_NO", (1,)),
     Case("scheduled", "send EVENT_NO"),
