@@ -56,28 +56,37 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   const auto has_transport = [](const Route& route) { return route.transport != nullptr; };
   const auto own = std::find_if(routes_.begin(), routes_.end(), has_transport);
   const bool is_of_subscription = !store_clock_;
-  if (is_of_subscription || (options_.on_work && std::count_if(routes_.begin(), routes_.end(), has_transport) == 1 &&
-                             (options_.overlap || own->transport->window_sender() != nullptr)))
-    async_route_ = own == routes_.end() ? 0 : static_cast<std::size_t>(own - routes_.begin());
-  options_.overlap = options_.overlap && async_route_ && !is_of_subscription;
+  is_async_ =
+      is_of_subscription || (options_.on_work && std::count_if(routes_.begin(), routes_.end(), has_transport) == 1 &&
+                             (options_.overlap || own->transport->window_sender() != nullptr));
+  options_.overlap = options_.overlap && is_async_ && !is_of_subscription;
   const RouteWindow::Setting setting{
-      options_, stop_, log_, async_route_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
-      async_route_ && options_.on_outcomes};
+      options_, stop_, log_, is_async_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
+      is_async_ && options_.on_outcomes};
   for (Route& route : routes_) {
     // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
     if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kFiveAttemptRetryPolicy);
     judges_.emplace_back(route, judges_.size(),
                          Judge::Setting{options_, random_, telemetry, log_, store.holds_retries});
-    windows_.emplace_back(route, setting);
+    RouteWindow& window = windows_.emplace_back(route, setting);
+    if (route.transport || is_of_subscription) own_windows_.push_back(&window);
+    if (route.transport && !is_of_subscription) window.find_sender();
   }
-  if (async_route_ && !is_of_subscription) windows_[*async_route_].find_sender();
+}
+
+std::size_t Dispatcher::held() {
+  std::size_t sum = 0;
+  for (RouteWindow* const one : own_windows_) sum += one->window().load().held();
+  return sum;
 }
 
 void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
   if (was_delivery_forbidden_) result.next_due = earlier(result.next_due, now + kMayDeliverPollInterval);
-  for (const Route& route : routes_) {
+  for (std::size_t at = 0; at < routes_.size(); ++at) {
+    const Route& route = routes_[at];
     if (!route.transport) continue;
-    if (result.finished.empty() && !is_delivering()) result.finished = route.transport->finished();
+    if (result.finished.empty() && !windows_[at].window().is_delivering())
+      result.finished = route.transport->finished();
     result.next_due = earlier(result.next_due, route.gate->next_probe(now));
     const Timestamp next = route.gate->next_time(now);
     if (next <= now) continue;
@@ -163,14 +172,13 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
     raise_attempt_limits(routes_[at], events);
-    if (!async_route_) now = store_clock_();
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
-    if (async_route_) continue;
-    while (windows_[at].deliver(Duration{0}).goes_on) continue;
-    collect_from(at, Timestamp{}, done);
+    if (is_async_) continue;
+    while (needs_delivery) needs_delivery = windows_[at].deliver(Duration{0}).goes_on;
+    collect_from(at, now = store_clock_(), done);
   }
-  return async_route_ && needs_delivery;
+  return needs_delivery;
 }
 
 void Dispatcher::observe_store_clock(Timestamp now) {
@@ -220,11 +228,13 @@ void Dispatcher::release(const Event& event, Outcomes& done) {
 }
 
 void Dispatcher::collect(Timestamp now, Outcomes& done) {
-  if (async_route_) collect_from(*async_route_, now - windows_[*async_route_].window().time(), done);
+  for (std::size_t at = 0; at < routes_.size(); ++at) collect_from(at, now, done);
 }
 
-void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done) {
+void Dispatcher::collect_from(std::size_t route, Timestamp now, Outcomes& done) {
   const std::size_t count = windows_[route].window().load().ended;
+  if (count == 0) return;
+  const Timestamp zero = now - windows_[route].window().time();
   done.settlements.reserve(done.settlements.size() + count);
   done.origins.reserve(done.origins.size() + count);
   for (EndedEvents& ended : windows_[route].window().take_ended()) {
@@ -238,14 +248,14 @@ void Dispatcher::collect_from(std::size_t route, Timestamp zero, Outcomes& done)
 }
 
 bool Dispatcher::deliver(Duration wait) {
-  if (!async_route_) return false;
-  const Window::Turn turn = windows_[*async_route_].deliver(wait);
+  if (!is_async_) return false;
+  const Window::Turn turn = route_window().deliver(wait);
   if (turn.must_wake_worker && options_.on_outcomes) options_.on_outcomes();
   return turn.goes_on;
 }
 
 std::optional<Duration> Dispatcher::step_due_in() {
-  const std::optional<Duration> due = async_route_ ? windows_[*async_route_].next_step() : std::nullopt;
+  const std::optional<Duration> due = is_async_ ? route_window().next_step() : std::nullopt;
   return due ? std::optional(std::max(Duration{0}, *due - options_.stopwatch())) : std::nullopt;
 }
 

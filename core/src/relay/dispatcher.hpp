@@ -13,10 +13,10 @@ namespace waybill {
 /// and turns their outcomes into settlements (collect()). It never uses the store, so the same code serves a Relay and
 /// a subscription, which keep their state in different tables.
 ///
-/// It delivers in one of two ways. Synchronously, take() runs the transports itself, and returns when all events have
-/// an outcome. Asynchronously, take() only fills the window, and another thread calls deliver() while further steps
-/// claim and record. Subscriptions always work asynchronously. A relay does so if it has RelayOptions::on_work and
-/// exactly one transport, and either that transport has a sender or RelayOptions::overlap is set.
+/// Every event passes through a window. The only choice is who runs the window's sender. Usually another thread calls
+/// deliver(), while further steps claim and record. That is so for subscriptions, and for a relay that has
+/// RelayOptions::on_work and exactly one transport, if that has a sender or RelayOptions::overlap is set. Otherwise
+/// take() itself runs the sender until the window is empty, so that the next step finds nothing to do for it.
 ///
 /// Thread-compatible, but one other thread at a time may call deliver(), and any thread may call request_stop(),
 /// interrupt() and the const methods.
@@ -34,16 +34,16 @@ class Dispatcher {
 
   /// Narrows a claim to the routes that accept events now, and its limit to the most that one of them accepts.
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
-  /// Takes the events of a claim, of which there must be at least one. `done` must be empty. Synchronous delivery adds
-  /// a settlement for each event to `done`. Asynchronous delivery adds settlements only for events that are released or
-  /// too old, and returns whether the caller must have deliver() called.
+  /// Takes the events of a claim, of which there must be at least one. `done` must be empty, and gets a settlement for
+  /// each event that has ended by the return. Returns whether the caller must have deliver() called.
   [[nodiscard]] bool take(std::vector<Event> claimed, Passes passes, Timestamp now, Outcomes& done);
 
-  /// Returns the window that is delivered asynchronously, beside the steps, or nullptr if delivery is synchronous.
-  [[nodiscard]] RouteWindow* beside() noexcept { return async_route_ ? &windows_[*async_route_] : nullptr; }
-  /// Returns how many events the asynchronous window holds.
-  [[nodiscard]] std::size_t held() { return async_route_ ? beside()->window().load().held() : 0; }
-  /// Adds a settlement for each event that has ended in the asynchronous window.
+  /// Returns the windows of the routes that have a transport. A subscription has exactly one, which is route_window().
+  [[nodiscard]] std::span<RouteWindow* const> windows() noexcept { return own_windows_; }
+  [[nodiscard]] RouteWindow& route_window() noexcept { return *own_windows_.front(); }
+  /// Returns how many events the windows hold.
+  [[nodiscard]] std::size_t held();
+  /// Adds a settlement for each event that has ended.
   void collect(Timestamp now, Outcomes& done);
   // As in Relay.
   [[nodiscard]] bool deliver(Duration wait);
@@ -65,7 +65,6 @@ class Dispatcher {
   [[nodiscard]] std::string_view name_of(std::size_t route) const;
 
  private:
-  [[nodiscard]] bool is_delivering() { return async_route_ && beside()->window().is_delivering(); }
   [[nodiscard]] std::vector<std::vector<Event>> split_by_route(std::vector<Event> claimed, Outcomes& done);
   void release(const Event& event, Outcomes& done);
   void observe_store_clock(Timestamp now);
@@ -77,7 +76,7 @@ class Dispatcher {
                                                      std::size_t claimed, Passes& passes, Timestamp now);
   /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.
   void raise_attempt_limits(const Route& route, std::vector<Event>& events) const;
-  void collect_from(std::size_t route, Timestamp zero, Outcomes& done);
+  void collect_from(std::size_t route, Timestamp now, Outcomes& done);
 
   std::vector<Route> routes_;
   RelayOptions options_;
@@ -91,11 +90,12 @@ class Dispatcher {
   std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
   std::optional<AgeLimit> age_limit_;           ///< It is set if a route has a max_age.
   StopRequest stop_;
-  bool was_delivery_forbidden_{false};      ///< RelayOptions::may_deliver has forbidden the last claim.
-  std::deque<Judge> judges_;                ///< There is one for each route.
-  std::deque<RouteWindow> windows_;         ///< There is one for each route.
-  std::optional<std::size_t> async_route_;  ///< The index of the route that is delivered asynchronously.
-  std::size_t first_route_rotation_{0};     ///< The turn decides which route's batch goes first.
+  bool was_delivery_forbidden_{false};     ///< RelayOptions::may_deliver has forbidden the last claim.
+  std::deque<Judge> judges_;               ///< There is one for each route.
+  std::deque<RouteWindow> windows_;        ///< There is one for each route.
+  std::vector<RouteWindow*> own_windows_;  ///< See windows().
+  bool is_async_{false};                   ///< Another thread runs the sender.
+  std::size_t first_route_rotation_{0};    ///< The turn decides which route's batch goes first.
 };
 
 }  // namespace waybill

@@ -89,7 +89,6 @@ class Relay::Impl {
   /// back.
   [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_time_; }
   void recover(Timestamp now, StepResult& result);
-  [[nodiscard]] bool should_record_now(RouteWindow& window);
   void collect();
   void exchange(StepResult& result);
   void keep(Outcomes done);
@@ -147,9 +146,10 @@ StepResult Relay::Impl::step() {
       for (Settlement& outcome : outcomes->settlements)
         if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_time_ - now;
   last_time_ = now;
-  if (RouteWindow* const window = dispatcher.beside()) {
+  for (RouteWindow* const window : dispatcher.windows()) {
     has_slow_events_ = window->tend() || has_slow_events_;
-    if (should_record_now(*window)) collect();
+    // A write-once claim has no commit that outcomes could share.
+    if (window->has_due_outcomes(repository_.write_once() == nullptr)) collect();
   }
   if (now < locked_tried_ || now >= locked_tried_ + locked_pause_) retry_locked(result);
   recover(now, result);
@@ -161,15 +161,8 @@ StepResult Relay::Impl::step() {
   return completed(std::move(result));
 }
 
-// Outcomes that let the store hand out later events of their aggregates would be due in a moment anyway. So they are
-// recorded early if a claim is about to be made, unless the claim is write-once and so has no commit to share.
-bool Relay::Impl::should_record_now(RouteWindow& window) {
-  return window.has_due_outcomes() ||
-         (repository_.write_once() == nullptr && window.window().load().frees_aggregate && window.room().events > 0);
-}
-
 void Relay::Impl::collect() {
-  if (dispatcher.beside() == nullptr) return;
+  if (dispatcher.held() == 0) return;
   Outcomes done;
   dispatcher.collect(last_known_time(), done);
   keep(std::move(done));
@@ -183,8 +176,7 @@ void Relay::Impl::exchange(StepResult& result) {
   Dispatcher::Passes passes = dispatcher.admit(request, time_for_gates());
   std::vector<Event> claimed = settle_and_claim(request, result);
   const bool is_full = claimed.size() == request.limit || result.more;
-  RouteWindow* const window = dispatcher.beside();
-  if (window != nullptr) window->expect_more(is_full);
+  for (RouteWindow* const window : dispatcher.windows()) window->expect_more(is_full);
   if (claimed.empty()) {
     passes.clear();
     // A write-once store writes its deferred rows when there is nothing to claim, but not just because the window is
@@ -201,9 +193,10 @@ void Relay::Impl::exchange(StepResult& result) {
   Outcomes done;
   if (dispatcher.take(std::move(claimed), std::move(passes), last_known_time(), done)) options_.on_work();
   keep(std::move(done));
-  if (window != nullptr)
-    result.more =
-        result.more || has_slow_events_ || !unsettled_.settlements.empty() || (is_full && window->room().events > 0);
+  // With empty windows, the caller steps again because something was claimed. Otherwise it waits for outcomes.
+  if (dispatcher.held() > 0)
+    result.more = result.more || has_slow_events_ || !unsettled_.settlements.empty() ||
+                  (is_full && dispatcher.route_window().room().events > 0);
 }
 
 void Relay::Impl::keep(Outcomes done) {
@@ -225,7 +218,7 @@ void Relay::Impl::supersede(std::span<const Event> claimed) {
       return event.id == locked_.settlements[at].token.id && token_of(event) == locked_.settlements[at].token;
     });
   drop_superseded(locked_);
-  if (RouteWindow* const window = dispatcher.beside()) window->window().supersede(claimed);
+  for (RouteWindow* const window : dispatcher.windows()) window->window().supersede(claimed);
 }
 
 void Relay::Impl::drop_superseded(Outcomes& outcomes) {
@@ -263,11 +256,11 @@ StepResult Relay::Impl::completed(StepResult result) {
 
 StepResult Relay::Impl::finish() {
   StepResult result;
-  if (RouteWindow* const window = dispatcher.beside()) {
+  for (RouteWindow* const window : dispatcher.windows()) {
     window->window().give_back();
     has_slow_events_ = window->tend() || has_slow_events_;
-    collect();
   }
+  collect();
   settle(unsettled_, result);
   retry_locked(result);
   undelivered_.flush(log_);

@@ -44,15 +44,14 @@ RouteWindow::RouteWindow(Route& route, Setting setting)
       batch_sender_(route, window_, setting_.log) {}
 
 void RouteWindow::find_sender() {
-  ISender* const sender = setting_.uses_sender && !has_own_sender() ? route_.transport->window_sender() : nullptr;
-  if (sender == nullptr) return;
-  slots_ = std::max<std::size_t>(sender->slots(), 1);
-  endpoint_fields_ = sender->shared_by();
-  overlaps_claims_ = sender->overlaps_claims();
-  LockedGate(*route_.gate).flow().set_fields(endpoint_fields_);
-  throttle_.set_timeout(std::min(sender->timeout(), delivery_budget_of(route_, setting_.options.delivery_budget)));
-  window_.set_slots(slots_);
-  sender_ = sender;
+  ISender* const own =
+      setting_.uses_sender && sender_ == &default_sender_ ? route_.transport->window_sender() : nullptr;
+  if (own == nullptr) return;
+  transports_sender_ = {own, std::max<std::size_t>(own->slots(), 1), 1, own->shared_by(), own->overlaps_claims()};
+  LockedGate(*route_.gate).flow().set_fields(transports_sender_.shared_by);
+  throttle_.set_timeout(std::min(own->timeout(), delivery_budget_of(route_, setting_.options.delivery_budget)));
+  window_.set_slots(transports_sender_.slots);
+  sender_ = &transports_sender_;
 }
 
 // Large batches cost a store least, but a crash repeats them, and their outcomes are recorded late. So a batch is a
@@ -62,7 +61,8 @@ WindowLimits RouteWindow::limits(const WindowLoad& load) {
   const std::size_t largest = options.claim.limit;
   const std::size_t smallest = options.smallest_batch != 0 ? std::min(options.smallest_batch, largest) : largest;
   const std::size_t batch = std::clamp(load.work_ahead, smallest, largest);
-  WindowLimits limits{.batch = batch,
+  WindowLimits limits{.slots = sender().slots,
+                      .batch = batch,
                       .largest_batch = largest,
                       .most = options.overlap ? 2 * batch : batch,
                       .ahead = std::min(kWorkAhead, options.delivery_budget / 2),
@@ -73,10 +73,7 @@ WindowLimits RouteWindow::limits(const WindowLoad& load) {
     limits.concurrency = gate.whole().concurrency();
     limits.begins = gate.whole().starts_allowed_within(limits.ahead);
   }
-  if (has_own_sender())
-    limits.slots = slots_;
-  else
-    limits.per_slot = limits.batch = std::min(batch, limits.concurrency);
+  limits.per_slot = std::min({sender().events_per_slot, batch, limits.concurrency});
   window_.set_limits(limits);
   return limits;
 }
@@ -101,7 +98,7 @@ Gate::Pass RouteWindow::admit(std::size_t most, Timestamp now) {
   const WindowLoad load = window_.load();
   const WindowLimits limit = limits(load);
   WindowUse use{limit.slots * limit.per_slot, load.retries, limit.ahead};
-  if (const std::size_t half = std::min(limit.slots, limit.most) / 2; half > 1 && endpoint_fields_.any())
+  if (const std::size_t half = std::min(limit.slots, limit.most) / 2; half > 1 && sender().shared_by.any())
     use.share = half;
   EndpointFields fields;
   if (const LockedGate gate(*route_.gate); use.share != 0 || gate.flow().has_trouble_at_endpoints())
@@ -130,18 +127,17 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   throttle_.set_zero(LockedGate(*route_.gate).follow_store(now) - active_at_);
   store_time_at_stopwatch_zero_ = now - active_at_;
   // An event that waits is not dead, whatever its attempts, so no later one may pass it.
-  ClaimTerms terms{
-      .ordering = options.claim.ordering,
-      .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
-      .budget = delivery_budget_of(route_, has_own_sender() ? options.delivery_budget : left),
-      .begin_until = active_at_ + std::min(kLongestWait, left),
-      .pass = std::make_shared<Gate::Pass>(std::move(pass)),
-      .ignores_other_claims = options.claim.ordering == Ordering::none && has_own_sender() && overlaps_claims_,
-      .is_probe = route_.gate->is_down(),
-      .may_wait = may_wait,
-      .rejects_unreadable = options.rejects_unreadable};
+  ClaimTerms terms{.ordering = options.claim.ordering,
+                   .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
+                   .budget = delivery_budget_of(route_, left),
+                   .begin_until = active_at_ + std::min(kLongestWait, left),
+                   .pass = std::make_shared<Gate::Pass>(std::move(pass)),
+                   .ignores_other_claims = options.claim.ordering == Ordering::none && sender().overlaps_claims,
+                   .is_probe = route_.gate->is_down(),
+                   .may_wait = may_wait,
+                   .rejects_unreadable = options.rejects_unreadable};
   if (window_.add(std::move(events), std::move(terms))) return true;
-  sender_.load()->wake();
+  sender().sender->wake();
   return false;
 }
 
@@ -157,6 +153,7 @@ bool RouteWindow::make_room_for_crash_suspect() {
 bool RouteWindow::tend() {
   Gate& gate = *route_.gate;
   const WindowLoad before = window_.load();
+  if (before.held() == 0 && !is_slow_ && !hanging_delivery_) return false;
   if (before.waiting > 0 && gate.is_paused()) window_.give_back();
   const bool has_slow_events = window_.give_back_late();
   const WindowLoad load = window_.load();
@@ -201,7 +198,7 @@ void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
 // The average of Pace takes seconds to forget quick deliveries. Other relays would wait for the partitions meanwhile,
 // so a window whose slots all hang counts as slow without it.
 std::optional<Duration> RouteWindow::time_when_busy_slots_count_as_slow(const WindowLoad& load) const {
-  if (load.under_way < (has_own_sender() ? slots_ : 1)) return std::nullopt;
+  if (load.under_way < sender().slots) return std::nullopt;
   return load.last_begin + kLongestWait;
 }
 
@@ -214,10 +211,11 @@ std::optional<Duration> RouteWindow::time_to_free_followers(const WindowLoad& lo
   return load.last_begin + kLongestWaitOfFollowers;
 }
 
-bool RouteWindow::has_due_outcomes() {
+bool RouteWindow::has_due_outcomes(bool before_claim) {
   const WindowLoad load = window_.load();
-  const std::optional<Duration> due = time_to_record(load, limits(load));
-  return due && *due <= window_.time();
+  if (load.ended == 0) return false;
+  return time_to_record(load, limits(load)) <= window_.time() ||
+         (before_claim && load.frees_aggregate && room().events > 0);
 }
 
 std::optional<Duration> RouteWindow::next_step() {
@@ -232,7 +230,7 @@ std::optional<Duration> RouteWindow::next_step() {
 
 Window::Turn RouteWindow::deliver(Duration wait) {
   find_sender();
-  ISender* const sender = sender_;
+  ISender* const sender = this->sender().sender;
   const DeliveryScope delivering(setting_.stop, *route_.gate);
   try {
     if (is_delivery_paused()) window_.give_back();

@@ -36,7 +36,7 @@ class RouteWindow {
   [[nodiscard]] Room room();
   /// Returns how many deliveries its events may have under way at once.
   [[nodiscard]] std::size_t slots_needed(const WindowLoad& load) const noexcept {
-    return has_own_sender() ? std::min(load.open(), slots_) : load.open();
+    return std::min(load.open(), sender().slots * sender().events_per_slot);
   }
   /// Asks the gate for up to `most` events.
   [[nodiscard]] Gate::Pass admit(std::size_t most, Timestamp now);
@@ -54,7 +54,9 @@ class RouteWindow {
   /// gate whether deliveries are slow. Returns true if events have just passed kLongestWait while under way, or
   /// deliveries have just become slow.
   [[nodiscard]] bool tend();
-  [[nodiscard]] bool has_due_outcomes();
+  /// Returns whether outcomes must be recorded now. Outcomes that let the store hand out later events of their
+  /// aggregates would be due in a moment anyway, so with `before_claim` they are due if there is room for those events.
+  [[nodiscard]] bool has_due_outcomes(bool before_claim = false);
   /// Returns when the window needs the next step, on its stopwatch.
   [[nodiscard]] std::optional<Duration> next_step();
 
@@ -63,12 +65,21 @@ class RouteWindow {
   [[nodiscard]] Window::Turn deliver(Duration wait);
 
  private:
+  /// A sender, and what it has said about itself. It is asked once, on the thread that delivers.
+  struct Sender {
+    ISender* sender{nullptr};
+    std::size_t slots{1};
+    std::size_t events_per_slot{1};
+    EndpointFields shared_by{};
+    bool overlaps_claims{false};
+  };
+
+  [[nodiscard]] const Sender& sender() const noexcept { return *sender_; }
   /// Computes the window's current limits, sets them in the window and returns them.
   [[nodiscard]] WindowLimits limits(const WindowLoad& load);
   /// If followers fill the window while slots are idle, returns when they should go back to the store.
   [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load);
   void report_hanging(const WindowLoad& load, Duration now);
-  [[nodiscard]] bool has_own_sender() const noexcept { return sender_ != &batch_sender_; }
   /// If all slots are busy, returns the time from which deliveries count as slow unless a slot becomes free.
   [[nodiscard]] std::optional<Duration> time_when_busy_slots_count_as_slow(const WindowLoad& load) const;
 
@@ -77,11 +88,9 @@ class RouteWindow {
   Throttle throttle_;
   Window window_;
   BatchSender batch_sender_;
-  std::atomic<ISender*> sender_{&batch_sender_};
-  // These three are set before `sender_`, and read after it.
-  std::size_t slots_{1};
-  EndpointFields endpoint_fields_;
-  bool overlaps_claims_{false};
+  const Sender default_sender_{&batch_sender_, 1, setting_.options.claim.limit};
+  Sender transports_sender_;
+  std::atomic<const Sender*> sender_{&default_sender_};
   bool expects_more_{true};
   bool is_slow_{false};
   Duration active_at_{0};

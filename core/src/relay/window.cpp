@@ -110,9 +110,8 @@ bool Window::is_delivering() const {
 }
 
 void Window::give_back() {
-  const Duration now = time();
   const std::lock_guard lock(mutex_);
-  for (Claim& claim : claims_) give_back_waiting(claim, now);
+  for (Claim& claim : claims_) give_back_waiting(claim, time());
 }
 
 bool Window::give_back_late() {

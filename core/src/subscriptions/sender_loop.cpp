@@ -104,7 +104,7 @@ void SenderLoop::take_turn(LoopState& running, const Dispatcher* key) {
   }
   if (!dispatcher->deliver(Duration{0}))
     running.members.erase(member);
-  else if (const std::optional<Duration> wait = dispatcher->beside()->window().time_to_paced_start())
+  else if (const std::optional<Duration> wait = dispatcher->route_window().window().time_to_paced_start())
     running.rate_wakeups.emplace(steady_time() + *wait, key);
 }
 

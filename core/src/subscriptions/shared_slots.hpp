@@ -23,8 +23,8 @@ class SharedSlots {
   [[nodiscard]] static std::size_t used_by(Dispatcher& dispatcher) {
     constexpr std::size_t kBytesOfSlot = 128U << 10;
     if (!transport_of(dispatcher).shares_thread()) return 0;
-    const WindowLoad load = dispatcher.beside()->window().load();
-    return std::max(dispatcher.beside()->slots_needed(load), load.bytes / kBytesOfSlot);
+    const WindowLoad load = dispatcher.route_window().window().load();
+    return std::max(dispatcher.route_window().slots_needed(load), load.bytes / kBytesOfSlot);
   }
 
   void take(std::size_t slots) noexcept { used_slots_ += slots; }

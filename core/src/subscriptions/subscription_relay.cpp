@@ -222,7 +222,7 @@ void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
 bool SubscriptionRelay::Impl::collect_due(bool all) {
   bool has_any = false;
   for (const auto& [id, lease] : open_leases_) {
-    RouteWindow& window = *lease->dispatcher->beside();
+    RouteWindow& window = lease->dispatcher->route_window();
     (void)window.tend();
     if (all || window.has_due_outcomes()) lease->collect(time());
     has_any = has_any || !lease->done.settlements.empty();
@@ -360,7 +360,7 @@ void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step)
   lease.version = change.version;
   lease.claim = std::move(change.claim);
   lease.is_lost = change.is_lost;
-  if (lease.is_lost) lease.dispatcher->beside()->window().give_back();
+  if (lease.is_lost) lease.dispatcher->route_window().window().give_back();
   {
     const std::lock_guard lock(mutex_);
     if (is_stopping_) lease.dispatcher->request_stop();
@@ -392,7 +392,7 @@ void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, boo
       schedule_delivery(dispatcher, step);
       continue;
     }
-    dispatcher->beside()->window().give_back();
+    dispatcher->route_window().window().give_back();
     while (dispatcher->deliver(Duration{0})) continue;
   }
 }
@@ -447,7 +447,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   result.more = has_more_to_fan_out_ || expiry_.has_work();
   workers_.count_slots();
   for (const auto& [id, lease] : open_leases_) {
-    lease->dispatcher->beside()->expect_more(workers_.work_at(id) <= now);
+    lease->dispatcher->route_window().expect_more(workers_.work_at(id) <= now);
     next = std::min(next, by_store_clock(lease->heartbeat_at));
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
     result.more = result.more || !lease->done.settlements.empty();

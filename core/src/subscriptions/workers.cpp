@@ -72,7 +72,7 @@ bool Workers::has_room(Id id, const Worker& worker) const {
   if (open == open_leases_.end()) return has_slots(0);
   Dispatcher& dispatcher = *open->second->dispatcher;
   if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
-  return dispatcher.beside()->room().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
+  return dispatcher.route_window().room().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
 }
 
 bool Workers::can_claim(Id id, const Worker& worker, Timestamp now) const {
