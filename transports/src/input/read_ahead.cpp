@@ -14,7 +14,13 @@ ReadAhead::ReadAhead(EventReader& reader, std::size_t bytes, std::function<void(
     : reader_(reader), bytes_(bytes), prepare_(std::move(prepare)) {}
 
 ReadAhead::~ReadAhead() {
-  if (thread_.joinable()) thread_.join();
+  if (!thread_.joinable()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    is_closing_ = true;
+  }
+  changed_.notify_one();
+  thread_.join();
 }
 
 void ReadAhead::read_part() noexcept {
@@ -32,18 +38,32 @@ void ReadAhead::read_part() noexcept {
   }
 }
 
-// A thread for each part costs little beside the part's hundreds of events, and needs no locks.
+// One thread reads all parts. A new thread for each would need no lock, but Linux may start it on the caller's core,
+// and it ends before it is moved to another.
+void ReadAhead::read_parts_on_request() noexcept {
+  for (std::unique_lock lock(mutex_);;) {
+    changed_.wait(lock, [this] { return is_reading_ || is_closing_; });
+    if (is_closing_) return;
+    lock.unlock();
+    read_part();
+    lock.lock();
+    is_reading_ = false;
+    changed_.notify_one();
+  }
+}
+
 void ReadAhead::take_part() {
   current_.items.clear();
-  taken_ = 0;
-  if (thread_.joinable())
-    thread_.join();
-  else
-    read_part();
+  if (!thread_.joinable()) read_part();
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [this] { return !is_reading_; });
   std::swap(current_, ahead_);
+  taken_ = 0;
   if (bytes_ == 0 || current_.is_last || current_.error) return;
   try {
-    thread_ = detail::start_thread([this] { read_part(); });
+    if (!thread_.joinable()) thread_ = detail::start_thread([this] { read_parts_on_request(); });
+    is_reading_ = true;
+    changed_.notify_one();
   } catch (const std::system_error&) {
     bytes_ = 0;  // The process may have no more threads, so the caller reads the rest.
   }

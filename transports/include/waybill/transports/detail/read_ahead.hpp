@@ -1,9 +1,11 @@
 #pragma once
 // Reading the next events of a file while the caller stores the last ones.
 
+#include <condition_variable>
 #include <cstddef>
 #include <exception>
 #include <functional>
+#include <mutex>
 #include <thread>
 #include <vector>
 
@@ -34,6 +36,7 @@ class ReadAhead {
   };
 
   void read_part() noexcept;
+  void read_parts_on_request() noexcept;
   void take_part();
 
   EventReader& reader_;
@@ -41,7 +44,11 @@ class ReadAhead {
   std::function<void(Item&)> prepare_;
   Part current_;
   std::size_t taken_{0};  ///< The number of current items that next() has returned.
-  Part ahead_;            ///< The part belongs to the thread while there is one.
+  Part ahead_;            ///< The part belongs to the thread while `is_reading_` is set.
+  std::mutex mutex_;      ///< It guards the two flags.
+  std::condition_variable changed_;
+  bool is_reading_{false};
+  bool is_closing_{false};
   std::thread thread_;
 };
 
