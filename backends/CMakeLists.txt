@@ -125,13 +125,13 @@ endif()
 
 waybill_cold_sources(waybill_backends survey/ binlog_columns binlog_history binlog_server binlog_statements log_options
   log_tables mysql_log mysql_start position_record postgres_log postgres_sql postgres_start replication_slot row_lookup
-  _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options rollup schema
-  sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards stored_programs upkeep/
-  log_members
+  _rules slot_advice wal_history backup builtin diagnose drift errors init_run open options /rollup remote_rollup sqlite_rollup schema
+  sqlite_kept_copies sqlite_definitions sqlite_plan sqlite_tree_copy log_scope postgres_shards stored_programs
+  log_members count_blocks removal_scope
   sqlite_damage sqlite_draft sqlite_lost_rows sqlite_raw_file sqlite_rebuild sqlite_recovery sqlite_salvage
   sqlite_dependents sqlite_wal_damage _dialect adopted_fields column_times
-  shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch _writer
-  mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms sqlite_types sqlite_units
+  shape adopted_filters adopted_sql adopted_table repetitions sql_template table_facts unoffered zone_watch
+  mysql_cluster mysql_setup mysql_tls mysql_zone sqlite_losses sqlite_time_forms
   _clock _upkeep /ages /queries adopted_copies adopted_delivery_key adopted_registration clock_watch mysql_store
   postgres_access postgres_sequences postgres_store remote_dump remote_locks remote_queries remote_sessions remote_table
   sqlite_drop_order stored_ages archive_columns mysql_application_table table_maker mysql_init_lease remote_rights)

@@ -40,7 +40,7 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
   target_compile_definitions(waybill_core PUBLIC _FILE_OFFSET_BITS=64 _TIME_BITS=64)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures explain_event health holdups inspection
-  verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner partition_lease product_layouts redaction retry_policy stop_on_signals table_model text_file
+  verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
   /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log
   compat/ connection_pool late_retention delivery_access handover age_limit)

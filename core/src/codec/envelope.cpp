@@ -78,6 +78,7 @@ bool convert_to_cloudevents_type(JsonMember& header) {
 }  // namespace
 
 std::string uri_reference(std::string_view text) {
+  if (std::all_of(text.begin(), text.end(), [](char c) { return is_alnum(c) || c == '-'; })) return std::string(text);
   constexpr std::string_view kAllowed = "-._~/?:@!$&'()*+,;=";
   static constexpr PlainCharacters kUnreserved("");
   const std::size_t no_colon = colon_free_prefix(text);

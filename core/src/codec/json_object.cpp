@@ -99,7 +99,9 @@ std::size_t closing_quote(std::string_view text, std::size_t at) {
 
 /// True for text that stands in JSON as it is.
 bool needs_no_escape(std::string_view text) {
-  return detail::is_plain_ascii(text) && !detail::needs_json_escapes(text);
+  using namespace detail::byte_scan;
+  return !marks_any(
+      text, [](std::uint64_t eight) { return eight | below(eight, ' ') | equal(eight, '"') | equal(eight, '\\'); });
 }
 
 }  // namespace
@@ -180,24 +182,36 @@ std::string on_one_line(std::string_view json) {
   return line;
 }
 
+char* JsonLine::add_member(std::string_view key, std::size_t value_size) {
+  constexpr std::string_view kBeforeKey = ",\"";
+  constexpr std::string_view kBehindKey = "\":";
+  const std::size_t begin = size_;
+  size_ += kBeforeKey.size() + key.size() + kBehindKey.size() + value_size;
+  if (line_.size() <= size_) line_.resize(size_ + 1);
+  char* next = std::copy(kBeforeKey.begin(), kBeforeKey.end(), line_.data() + begin);
+  next = std::copy(key.begin(), key.end(), next);
+  return std::copy(kBehindKey.begin(), kBehindKey.end(), next);
+}
+
 void JsonLine::text(std::string_view key, std::string_view value) {
-  start(key);
-  if (needs_no_escape(value)) {
-    line_ += '"';
-    line_ += value;
-    line_ += '"';
-  } else {
-    line_ += nlohmann::json(value).dump(-1, ' ', false, bad_utf8_);
-  }
+  if (!needs_no_escape(value)) return raw(key, nlohmann::json(value).dump(-1, ' ', false, bad_utf8_));
+  char* const quoted = add_member(key, value.size() + 2);
+  *quoted = '"';
+  *std::copy(value.begin(), value.end(), quoted + 1) = '"';
 }
 
 void JsonLine::json(std::string_view key, std::string_view json) {
-  start(key);
-  const std::size_t from = line_.size();
-  line_ += json;
+  char* const begin = add_member(key, json.size());
+  char* const end = std::copy(json.begin(), json.end(), begin);
   const auto is_layout = [](char c) { return c == '\n' || c == '\r' || c == '\t'; };
-  if (detail::has_control_character(json))
-    std::replace_if(line_.begin() + static_cast<std::ptrdiff_t>(from), line_.end(), is_layout, ' ');
+  if (detail::has_control_character(json)) std::replace_if(begin, end, is_layout, ' ');
+}
+
+std::string JsonLine::finish() && {
+  line_.resize(std::max<std::size_t>(size_, 1) + 1);
+  line_.front() = '{';
+  line_.back() = '}';
+  return std::move(line_);
 }
 
 }  // namespace waybill

@@ -60,16 +60,11 @@ class JsonLine {
  public:
   using OnBadUtf8 = nlohmann::json::error_handler_t;
 
-  explicit JsonLine(OnBadUtf8 bad_utf8, std::size_t expected_size) : bad_utf8_(bad_utf8) {
-    line_.reserve(expected_size);
-    line_ += '{';
-  }
+  explicit JsonLine(OnBadUtf8 bad_utf8, std::size_t expected_size)
+      : bad_utf8_(bad_utf8), line_(expected_size + 1, '\0') {}
 
   /// Keys are written as they are given.
-  void raw(std::string_view key, std::string_view json) {
-    start(key);
-    line_ += json;
-  }
+  void raw(std::string_view key, std::string_view json) { json.copy(add_member(key, json.size()), json.size()); }
   void text(std::string_view key, std::string_view value);
   void number(std::string_view key, std::int64_t value) { raw(key, std::to_string(value)); }
   /// Null when not set.
@@ -83,21 +78,16 @@ class JsonLine {
   /// Valid JSON, put on one line.
   void json(std::string_view key, std::string_view json);
 
-  [[nodiscard]] std::string finish() && {
-    line_ += '}';
-    return std::move(line_);
-  }
+  [[nodiscard]] std::string finish() &&;
 
  private:
-  void start(std::string_view key) {
-    if (line_.size() > 1) line_ += ',';
-    line_ += '"';
-    line_ += key;
-    line_ += "\":";
-  }
+  /// Writes a comma and the key, and returns the place for a value of that size. One check for room serves the whole
+  /// member, since appending its seven pieces one by one took most of the time of encoding an event.
+  [[nodiscard]] char* add_member(std::string_view key, std::size_t value_size);
 
   OnBadUtf8 bad_utf8_;
-  std::string line_;
+  std::string line_;  ///< Its first `size_` bytes are written. finish() turns the first comma into the opening brace.
+  std::size_t size_{0};
 };
 
 }  // namespace waybill

@@ -69,7 +69,8 @@ class ZmqPubTransport final : public ITransport {
                                          {"sequence", numbers.sequence},
                                          {"previous", numbers.previous},
                                          {"position", std::string_view(to_string(numbers.position))}}));
-    one.payload = publisher_->frame(body_of(event.event_payload));
+    const std::optional<BinaryBody> binary = binary_body(event.event_payload);
+    one.payload = publisher_->frame(binary ? binary->bytes : event.event_payload);
     publication_.accept(event);  // what can't be sent leaves no hole that looks like a loss
     if (replay_ && numbers.sequence == 1) replay_->begin_epoch(numbers.epoch, numbers.position);
     return one;
