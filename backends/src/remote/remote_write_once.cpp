@@ -33,7 +33,8 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
 
 std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
   const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
-  store.memory().change_tokens.reset();
+  // As after any success, the next wait ends at once only if an event is due.
+  if (std::optional<ChangeTokens>& tokens = store.memory().change_tokens) tokens->due = 0;
   return store.write_repeatable("settle", [&] {
     return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events, purge ? cursor : nullptr);
   });
