@@ -31,10 +31,10 @@ void add_purged(Statements& statements, Day day, const StatKey& key, std::uint64
 
 // A table that grows without end does harm, and a gap in the statistics does not. The rollup meets the same error, and
 // reports it. Once that is mended, it takes these events for deleted ones.
-void book_purged(Statements& statements, const char* table, std::int64_t cursor, std::span<const std::int64_t> ids,
+void book_purged(Statements& statements, const char* table, std::int64_t cursor, const IdPart& part,
                  std::optional<Status> as = std::nullopt) {
   tolerating({ErrorCode::schema, ErrorCode::denied, ErrorCode::invalid}, [&] {
-    Statement& groups = statements.named_list("purge_counts", ids.size(), table).add_list(ids);
+    Statement& groups = part.bind(statements.get_for(part, statements.text("purge_counts"), table));
     const auto read = [](const Statement& row) { return std::pair{count_at(row), row.integer(4)}; };
     for (const auto& [group, highest_id] : rows_of(groups, read)) {
       const auto& [day, type, status, events] = group;
@@ -43,6 +43,12 @@ void book_purged(Statements& statements, const char* table, std::int64_t cursor,
       if (statements.driver().id_before(cursor, highest_id)) statements.named("queue_day").add(day_number(day)).run();
     }
   });
+}
+
+// On MySQL, the count as a LIMIT keeps the DELETE of a range from waiting for the lock of the row behind it.
+void delete_part(Statements& statements, std::string_view name, const IdPart& part) {
+  if (!statements.driver().list_places) return statements.remove(statements.text(name), part.ids);
+  part.bind(statements.get_for(part, statements.text(name))).add(part.ids.size()).run();
 }
 
 }  // namespace
@@ -149,25 +155,25 @@ void queue_days_of(Statements& statements, std::span<const std::int64_t> ids) {
 void note_gone(Statements& statements, std::span<const std::int64_t> ids) {
   erase_marks(statements, ids);
   if (!statements.texts().is_outbox()) return;  // the only one that is replayed
-  statements.run_for(statements.text("note_gone"), ids);
+  for (const IdPart& part : id_parts(ids)) part.bind(statements.get_for(part, statements.text("note_gone"))).run();
 }
 
 void purge_rows(Statements& statements, EventTable table, std::int64_t cursor, std::span<const std::int64_t> ids) {
   const bool archived = table == EventTable::archive;
-  in_parts(ids, [&](std::span<const std::int64_t> part) {
-    if (!archived) note_gone(statements, part);
+  for (const IdPart& part : id_parts(ids)) {
+    if (!archived) note_gone(statements, part.ids);
     book_purged(statements, archived ? kArchiveTable : kMainTable, cursor, part);
-    statements.remove(statements.text(archived ? "purge_archived" : "delete_rows"), part);
-  });
+    delete_part(statements, archived ? "purge_archived" : "delete_rows", part);
+  }
 }
 
 void purge_delivered_rows(Statements& statements, std::int64_t cursor, std::span<const std::int64_t> ids,
                           const Position& last) {
   statements.named("note_gone_at").add(last.time.time_since_epoch().count()).add_id(last.id).run();
-  in_parts(ids, [&](std::span<const std::int64_t> part) {
+  for (const IdPart& part : id_parts(ids)) {
     book_purged(statements, kMainTable, cursor, part, Status::succeeded);
-    statements.remove(statements.text("delete_rows"), part);
-  });
+    delete_part(statements, "delete_rows", part);
+  }
 }
 
 }  // namespace waybill::backends

@@ -15,7 +15,32 @@ std::string repeated(std::string_view item, std::size_t count) {
   return text;
 }
 
+/// A run of at least this many consecutive ids is worth a statement of its own.
+constexpr std::size_t kShortestRange = 64;
+
+/// Ids are signed in some tables and unsigned in others, so a run ends where either kind wraps around.
+std::size_t count_consecutive_ids(std::span<const std::int64_t> ids) {
+  const auto is_gap = [](std::int64_t id, std::int64_t next) { return id == INT64_MAX || id == -1 || id + 1 != next; };
+  const auto last = std::adjacent_find(ids.begin(), ids.end(), is_gap);
+  return std::min(static_cast<std::size_t>(last - ids.begin()) + 1, ids.size());
+}
+
 }  // namespace
+
+std::vector<IdPart> id_parts(std::span<const std::int64_t> ids) {
+  std::vector<IdPart> parts;
+  for (; !ids.empty(); ids = ids.subspan(parts.back().ids.size())) {
+    std::size_t count = count_consecutive_ids(ids);
+    const bool is_range = count >= kShortestRange;
+    while (!is_range && count < std::min(ids.size(), kMostPlaces)) {
+      const std::size_t next = count_consecutive_ids(ids.subspan(count));
+      if (next >= kShortestRange) break;
+      count = std::min(count + next, kMostPlaces);
+    }
+    parts.push_back({ids.first(count), is_range});
+  }
+  return parts;
+}
 
 std::vector<std::int64_t> integers(Statement& statement) {
   return rows_of(statement, [](const Statement& row) { return row.integer(0); });
@@ -78,12 +103,14 @@ Statement& Statements::get_list(std::string_view text, std::size_t count, const 
   });
 }
 
-Statement& Statements::get_range(std::string_view text) {
-  return cached({text.data(), nullptr, SIZE_MAX}, [&] {
+Statement& Statements::get_for(const IdPart& part, std::string_view text, const char* table) {
+  if (!part.is_range) return get_list(text, part.ids.size(), table);
+  return cached({text.data(), table, SIZE_MAX}, [&] {
     const std::size_t list = text.rfind("IN (");
     const std::string_view closing = driver_.list_places ? ")" : "))";
     const std::size_t end = text.find(closing, list) + closing.size();
-    return prepare(std::string(text).replace(list, end - list, "BETWEEN ? AND ?"));
+    return prepare(std::string(text).replace(list, end - list, "BETWEEN ? AND ?"),
+                   {{"table", table == nullptr ? "" : table}});
   });
 }
 

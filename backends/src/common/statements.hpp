@@ -71,6 +71,21 @@ void in_parts(const Items& items, Run run) {
   }
 }
 
+/// The ids that one statement takes. Consecutive ones are given as a range, which costs a database far less for each id
+/// than a list does.
+struct IdPart {
+  std::span<const std::int64_t> ids;
+  bool is_range;
+
+  /// Adds the ids as the next parameters of a statement from Statements::get_for().
+  Statement& bind(Statement& statement) const {
+    return is_range ? statement.add_id(ids.front()).add_id(ids.back()) : statement.add_list(ids);
+  }
+};
+
+/// Divides the ids into long runs of consecutive ones, and lists of the rest. The parts refer to `ids`, in their order.
+[[nodiscard]] std::vector<IdPart> id_parts(std::span<const std::int64_t> ids);
+
 /// Prepares the statements about one table at their first use, and caches them. Thread-confined. The cache key is the
 /// address of the SQL text, so a text must neither change nor move.
 class Statements {
@@ -97,8 +112,8 @@ class Statements {
   [[nodiscard]] Statement& named_list(std::string_view name, std::size_t count, const char* table = nullptr) {
     return get_list(text(name), count, table);
   }
-  /// Returns the same with `BETWEEN ? AND ?` in place of `IN ({list})`, which costs a server far less for each id.
-  [[nodiscard]] Statement& get_range(std::string_view text);
+  /// Returns the same for IdPart::bind(). For a range, `BETWEEN ? AND ?` replaces the text's last `IN (...)`.
+  [[nodiscard]] Statement& get_for(const IdPart& part, std::string_view text, const char* table = nullptr);
   /// Returns a statement with {rows} replaced by `count` copies of `row`.
   [[nodiscard]] Statement& get_rows(std::string_view text, std::size_t count, std::string_view row);
   /// Returns a statement that runs a SELECT `count` times, each with parameters of its own, in one round trip. Its rows

@@ -18,41 +18,11 @@
 namespace waybill::backends {
 namespace {
 
-/// A run of at least this many consecutive ids gets its own statement, with BETWEEN in place of a list.
-constexpr std::size_t kShortestRange = 64;
-
-std::size_t count_consecutive_ids(std::span<const std::int64_t> ids) {
-  std::size_t length = 1;
-  while (length < ids.size() && ids[length] - 1 == ids[length - 1]) ++length;
-  return length;
-}
-
-/// Calls `run` with the query `text` bound to ascending `ids`, part by part. `add_first` binds what comes before them.
-template <class AddFirst, class Run>
-void for_each_id_batch(Statements& statements, std::string_view text, std::span<const std::int64_t> ids,
-                       AddFirst add_first, Run run) {
-  while (!ids.empty()) {
-    std::size_t count = count_consecutive_ids(ids);
-    const bool is_range = count >= kShortestRange;
-    for (std::size_t next = 0; !is_range && count < std::min(ids.size(), kMostPlaces); count += next) {
-      next = count_consecutive_ids(ids.subspan(count));
-      if (next >= kShortestRange) break;
-    }
-    const auto part = ids.first(is_range ? count : std::min(count, kMostPlaces));
-    Statement& statement = is_range ? statements.get_range(text) : statements.get_list(text, part.size());
-    add_first(statement);
-    run(is_range ? statement.add_id(part.front()).add_id(part.back()) : statement.add_list(part));
-    ids = ids.subspan(part.size());
-  }
-}
-
 template <class Visit>
 void visit_rows(Statements& statements, std::string_view name, std::span<const std::int64_t> ids, Visit visit) {
-  for_each_id_batch(
-      statements, statements.text(name), ids, [](Statement&) {},
-      [&](Statement& statement) {
-        for (const Query rows(statement.streamed()); rows->next();) visit(*rows);
-      });
+  for (const IdPart& part : id_parts(ids))
+    for (const Query rows(part.bind(statements.get_for(part, statements.text(name))).streamed()); rows->next();)
+      visit(*rows);
 }
 
 /// Locks the events' rows and sets `statuses`: `applied` if the row is still the same new event or has already
@@ -196,9 +166,9 @@ std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, s
     const auto end = std::find_if(next, to_write.end(), [&](const Completion* one) {
       return one->sent != first.sent || one->delivered != first.delivered;
     });
-    for_each_id_batch(
-        statements, update, ascending_ids({next, end}),
-        [&](Statement& rows) { rows.add(first.sent, first.delivered).add_now(); }, [](Statement& rows) { rows.run(); });
+    const std::vector<std::int64_t> ids = ascending_ids({next, end});
+    for (const IdPart& part : id_parts(ids))
+      part.bind(statements.get_for(part, update).add(first.sent, first.delivered).add_now()).run();
     next = end;
   }
   return statuses;
