@@ -1,6 +1,7 @@
 // The steady state of a store with a preset: it has a long history, and events are written, delivered, counted and
 // purged at once.
 
+#include <atomic>
 #include <future>
 #include <stdexcept>
 #include <thread>
@@ -35,6 +36,7 @@ class Repeated {
   Repeated(const Repeated&) = delete;
   Repeated& operator=(const Repeated&) = delete;
 
+  [[nodiscard]] bool is_running() const { return done_.wait_for(Duration{0}) == std::future_status::timeout; }
   /// Throws what the work has thrown.
   void end() {
     stop_.reset();
@@ -47,7 +49,7 @@ class Repeated {
 };
 
 struct SteadyPhase {
-  double seconds{0};
+  double seconds{0};    ///< The time that the work took.
   double delivered{0};  ///< So many rows a second were marked as delivered.
   std::vector<double> commits_ms{};
 };
@@ -70,12 +72,13 @@ class SteadyLoad {
     relay_.start();
   }
 
-  /// Writes up to `rate` events a second for as long as `work` takes.
-  SteadyPhase beside(double rate, const std::function<void()>& work) {
+  /// Writes up to `rate` events a second for as long as `work` takes, and until `least` events are written.
+  SteadyPhase beside(double rate, const std::function<void()>& work, std::uint64_t least = 0) {
     SteadyPhase phase;
     const std::uint64_t waiting_before = waiting();
     const auto begun = std::chrono::steady_clock::now();
-    std::uint64_t written = 0, allowed = 0;
+    std::atomic<std::uint64_t> written = 0;
+    std::uint64_t allowed = 0;
     Repeated producing([&] {
       if (written >= allowed) allowed = written + most_waiting_ - std::min(most_waiting_, waiting());
       if (written >= allowed) return 0.02;
@@ -90,6 +93,7 @@ class SteadyLoad {
     // `serve` counts at about this pace.
     Repeated counting([&] { return std::max(1.0, 100 * seconds_of([&] { (void)count_store(*monitor_); })); });
     phase.seconds = seconds_of(work);
+    while (written < least && producing.is_running()) pause_for(std::chrono::milliseconds{10});
     producing.end();
     committing.end();
     const std::uint64_t delivered = waiting_before + written + phase.commits_ms.size() - waiting();
@@ -185,9 +189,9 @@ void add_steady_lines(Context& context, const SteadyRounds& rounds) {
   else
     context.add(compare_rates("steady", "sustained rate", rounds.sustained, rounds.bare,
                               "a bare SQL loop on the same table", at_least(0.85), method));
-  context.add(compare_rates("steady", "purging to delivering", rounds.purged, rounds.delivered, "delivered meanwhile",
-                            at_least(1),
-                            "a whole pass of maintenance, against the rows delivered meanwhile at full load"));
+  context.add(compare_rates("steady", "purging to delivering", rounds.purged, rounds.delivered,
+                            "delivered in the round", at_least(1),
+                            "a whole pass of maintenance, against delivering at least as many rows at full load"));
   Measurement& line = context.add(
       {"steady", "a commit's p99 beside purging, to that without", "times", median(rounds.p99_ratio), below(2)});
   line.details = {{"beside_ms", median(rounds.p99_beside)}, {"without_ms", median(rounds.p99_without)}};
@@ -230,7 +234,9 @@ void measure_steady(Context& context) {
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: round " + std::to_string(round));
       purge_slice(store, slice, 0);  // Maintenance has seen the history, as in any store in use.
-      const SteadyPhase full = load.beside(kAsFastAsDelivered, purge);
+      // In a steady state as many events come as go, and so it is in the bare loop. If the round ended with the purge,
+      // a quicker purge would take a larger share of the machine, and lower the result.
+      const SteadyPhase full = load.beside(kAsFastAsDelivered, purge, of_slice);
       if (full.delivered == 0) throw std::runtime_error("no event was delivered during a pass of maintenance");
       rounds.purged.push_back(static_cast<double>(of_slice) / full.seconds);
       rounds.delivered.push_back(full.delivered);
