@@ -164,7 +164,7 @@ MUTANTS = [
            among=f"{BATCHES_BREAK} && {ORDERED} && one.batch > 3",
            code=[(BATCHES, "  Duration left = budget;\n  std::vector<Outcome> outcomes =", """if (MUTANT) {
     std::vector<Outcome> all;
-    for (const Event& event : events) all.push_back(offer(std::span(&event, 1), budget)->front());
+    for (const Event& event : events) all.push_back(call_transport(std::span(&event, 1), budget)->front());
     return all;
   }
   Duration left = budget;
