@@ -2,6 +2,8 @@
 
 #include "service/watched_store.hpp"
 #include "waybill/detail/route_history.hpp"
+#include "waybill/health.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill::test {
 namespace {
@@ -62,6 +64,16 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
   route.longest_pause = 30s;
   estimate_next_tries(route, kNow + 5s);
   CHECK(route.destination.next_try == kNow + 7s);
+}
+
+TEST_CASE_METHOD(WatchedStore, "stats does not show a next try that is too late for a store with a preset") {
+  (void)change_rules(*plain, {{"preset", "production"}});
+  const Timestamp down = plain->now() - 16s;
+  const RouteState route{{}, "*=test:", {down, down + 1s, "refused", down}, 30s};
+  const auto next_try = read_health(*plain, count_unfinished(*plain), {route}).routes.at(0).state.next_try;
+  // A pause is a fifth of the 16 seconds at most. With pauses that double, the next try would be at second 31.
+  CHECK(next_try >= down + 16s);
+  CHECK(next_try < down + 20s);
 }
 
 TEST_CASE_METHOD(WatchedStore, "the default replace_note() compares before it writes") {

@@ -112,7 +112,7 @@ class EventExplainer {
 void explain_for_route(StoreInspector& inspector, const Event& event, std::vector<Explanation>& explanations) {
   const RouteState* route = inspector.route_of(event);
   std::optional<DestinationHealth> destination;
-  if (route != nullptr) destination = destination_of(*route, 0, inspector.now());
+  if (route != nullptr) destination = destination_of(*route, 0);
   EventExplainer explainer(inspector, event, std::move(destination));
   const bool is_held = event.publish_status == Status::in_progress && event.lock_until > inspector.now();
   if (explainer.add_state() || is_held) return explainer.finish(explanations);

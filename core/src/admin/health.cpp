@@ -277,7 +277,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   const std::vector<std::uint64_t> backlog = backlog_by_route(counts, filter_of(inspector.routes()));
   if (!inspector.routes().empty()) health.unroutable = backlog.back();
   for (const RouteState& route : inspector.routes())
-    health.routes.push_back(admin::destination_of(route, backlog[health.routes.size()], now));
+    health.routes.push_back(admin::destination_of(route, backlog[health.routes.size()]));
   for (const SubscriptionStats& one : counts.subscriptions) health.subscriptions.push_back(destination_of(one));
 
   mark_destinations_without_relay(inspector, counts, health);

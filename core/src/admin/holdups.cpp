@@ -17,6 +17,7 @@
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
+#include "waybill/rules.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -70,6 +71,12 @@ std::size_t max_aggregates_to_query(IEventRepository& store) {
 StoreInspector::StoreInspector(IEventRepository& store, std::vector<RouteState> routes)
     : store_(store), now_(store.now()), routes_(std::move(routes)), relays_(listed_relays(store)) {
   if (routes_.empty()) routes_ = saved_routes(store).value_or(routes_);
+  const auto is_probed = [](const RouteState& route) {
+    return route.destination.next_try || !route.destination.endpoints.empty();
+  };
+  if (std::none_of(routes_.begin(), routes_.end(), is_probed)) return;
+  const bool in_proportion = read_rules(store).value("probes") == "proportional";
+  for (RouteState& route : routes_) estimate_next_tries(route, now_, in_proportion);
 }
 
 const std::vector<Event>& StoreInspector::sample() {
@@ -364,8 +371,7 @@ DestinationHealth with_status(DestinationHealth one) {
   return one;
 }
 
-DestinationHealth destination_of(RouteState route, std::uint64_t backlog, Timestamp now) {
-  estimate_next_tries(route, now);
+DestinationHealth destination_of(RouteState route, std::uint64_t backlog) {
   if (route.paused && !route.paused->down_since) route.destination.next_try.reset();
   DestinationHealth one{
       false,       route.name, route.pattern.to_string(), DestinationHealth::Status::up, backlog, route.destination,
@@ -457,7 +463,7 @@ std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<Rou
   StoreInspector inspector(store, routes);
   std::vector<DestinationHealth> destinations;
   destinations.reserve(routes.size());
-  for (const RouteState& route : routes) destinations.push_back(destination_of(route, 0, inspector.now()));
+  for (const RouteState& route : inspector.routes()) destinations.push_back(destination_of(route, 0));
   std::vector<Problem> problems;
   inspector.add_holdups(destinations, problems);
   if constexpr (kWithSubscriptions)

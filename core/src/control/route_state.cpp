@@ -10,6 +10,7 @@
 #include "ascii.hpp"
 #include "control/json_note.hpp"
 #include "noted_failing.hpp"
+#include "relay/flow_constants.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/route_commands.hpp"
 #include "waybill/redaction.hpp"
@@ -147,17 +148,21 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
   return states;
 }
 
-void estimate_next_tries(RouteState& route, Timestamp now) {
+void estimate_next_tries(RouteState& route, Timestamp now, bool in_proportion) {
   const Duration longest = route.longest_pause;
   if (longest <= Duration{0}) return;
-  const auto move_on = [&](Timestamp failed, Timestamp& next) {
-    for (Duration pause = 2 * (next - failed); next < now && pause > Duration{0} && pause < longest; pause *= 2)
-      next += pause;
+  const auto move_on = [&](Timestamp down_since, Timestamp failed, Timestamp& next) {
+    for (Duration pause = next - failed; next < now; next += pause) {
+      // The recorded pause stands in for the policy's first one, which is not recorded.
+      pause = in_proportion ? std::max(pause, (next - down_since) / flow_constants::kOutageToPauseRatio) : 2 * pause;
+      if (pause <= Duration{0} || pause >= longest) break;
+    }
     if (next < now) next += ((now - next) / longest + 1) * longest;
   };
   DestinationState& state = route.destination;
-  if (state.next_try && state.last_error_time) move_on(*state.last_error_time, *state.next_try);
-  for (PausedEndpoint& one : state.endpoints) move_on(one.since, one.next_try);
+  if (state.next_try && state.last_error_time)
+    move_on(state.down_since.value_or(*state.last_error_time), *state.last_error_time, *state.next_try);
+  for (PausedEndpoint& one : state.endpoints) move_on(one.since, one.since, one.next_try);
 }
 
 void add_route(RouteState route, std::vector<RouteState>& routes) {

@@ -58,8 +58,8 @@ template <class AnyRoute>
 }
 
 /// Relays don't record a probe that changes nothing, so a saved time of the next probe may lie in the past. This
-/// advances such times as the circuit breaker would have done.
-void estimate_next_tries(RouteState& route, Timestamp now);
+/// advances such times as the circuit breaker would have done. `in_proportion` is the rule `probes=proportional`.
+void estimate_next_tries(RouteState& route, Timestamp now, bool in_proportion = false);
 /// Adds the route, unless one with its pattern is there.
 void add_route(RouteState route, std::vector<RouteState>& routes);
 
