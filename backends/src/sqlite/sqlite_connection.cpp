@@ -23,6 +23,7 @@
 #include "sqlite/sqlite_errors.hpp"
 #include "sqlite/times/sqlite_time_forms.hpp"
 #include "waybill/backends/sqlite_syncs.hpp"
+#include "waybill/detail/rule_values.hpp"
 #include "waybill/quoting.hpp"
 
 namespace waybill::sqlite {
@@ -97,7 +98,7 @@ std::unique_ptr<SQLite::Database> open_database(const SqliteOptions& options, Ba
     if (options.mode != OpenMode::create && !is_on_disk(options.path))
       throw StorageError(ErrorCode::schema,
                          "'" + options.path + "' does not exist; create it with `waybill init --preset " +
-                             (options.profile == SqliteProfile::device ? "device`" : "production`"),
+                             detail::recommended_preset(options.profile == SqliteProfile::device) + "`",
                          SchemaFault::new_store);
     throw_error(error.getExtendedErrorCode(), "open '" + options.path + "'", error.what());
   }

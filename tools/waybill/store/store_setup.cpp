@@ -14,6 +14,7 @@
 #include "store/store_file.hpp"
 #include "waybill/detail/choice.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/rule_values.hpp"
 
 namespace waybill::cli {
 namespace {
@@ -106,11 +107,11 @@ std::string init_command_for(const StorageError& error, const Session& session) 
   if (url.option("preset") != nullptr) return command;
   const std::string* profile = url.option("profile");
   const bool is_device = profile != nullptr && !detail::find_choice(*profile, "device").empty();
-  return command + " --preset " + (is_device ? "device" : "production");
+  return command + " --preset " + detail::recommended_preset(is_device);
 }
 
 std::string preset_command_for(const IEventRepository& store, const Session& session) {
-  return command_for(session, "init") + " --preset " + (store.store_traits().spares_flash ? "device" : "production");
+  return command_for(session, "init") + " --preset " + detail::recommended_preset(store.store_traits().spares_flash);
 }
 
 std::string without_preset_in_words(IEventRepository& store, const Session& session) {

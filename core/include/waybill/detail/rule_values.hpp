@@ -15,6 +15,9 @@ namespace waybill::detail {
 /// Returns the one spelling in which a value is stored and compared. Throws ConfigError.
 [[nodiscard]] std::string canonical_value(const RuleSpec& spec, std::string_view text);
 
+/// Returns the preset that messages recommend for a store, which depends on whether it has the profile `device`.
+[[nodiscard]] inline std::string recommended_preset(bool is_device) { return is_device ? "device" : "production"; }
+
 /// Returns a size as parse_bytes() reads it, in the largest unit that is exact.
 [[nodiscard]] std::string exact_size(std::uint64_t bytes);
 
