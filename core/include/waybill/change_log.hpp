@@ -31,6 +31,7 @@ struct LogRow {
   /// In a reference, LogEvent::home follows this mark, up to the next blank.
   static constexpr const char* kHome = "%%";
   /// The error message for a delayed row that was already deleted at its first lookup, which came after its due time.
+  /// It is stored with a row that is kept as a dead event, and compared later, so these words must never change.
   static constexpr const char* kGone = "its row was deleted, before or after it was due";
   /// The prefix of `place` for a row that was read from the table itself and not from the log.
   static constexpr const char* kExisting = "existing ";

@@ -9,6 +9,7 @@
 
 #include "ascii.hpp"
 #include "queries.hpp"
+#include "relay/age_limit.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/detail/choice.hpp"
@@ -370,7 +371,7 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
     throw ConfigError("this build has no subscriptions");
   if (!std::exchange(filter.lease_expired, false)) return;
   keep_only({Status::cancelled});
-  tests.emplace_back([](const EventSummary& event) { return event.fail_reason.starts_with("expired"); });
+  tests.emplace_back([](const EventSummary& event) { return event.fail_reason == kOlderThanMaxAge; });
 }
 
 void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {

@@ -8,6 +8,7 @@
 #include <iterator>
 
 #include "../queries.hpp"
+#include "../relay/age_limit.hpp"
 #include "scans.hpp"
 
 namespace waybill::subscribed {
@@ -166,7 +167,7 @@ void overlay_delivery_state(Event& event, const Delivery& delivery, const Subscr
   state.next_retry_time = delivery.next_try;
   state.last_publish_time = delivery.last_try;
   if (!delivery.reason.empty()) state.fail_reason = delivery.reason;
-  if (delivery.state == State::expired) state.fail_reason = "expired: it waited longer than max_age";
+  if (delivery.state == State::expired) state.fail_reason = kOlderThanMaxAge;
   static_cast<DeliveryState&>(event) = std::move(state);
 }
 

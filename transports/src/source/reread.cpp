@@ -39,8 +39,7 @@ std::string release_oversized(input::MessageSink& sink, const Event& event, Even
 /// Returns why the message still gives no event, or "" on success. Returns nullopt if this dead event is not the first
 /// part of a message of this source.
 std::optional<std::string> read_again(input::MessageSink& sink, const Event& event, const EventFilter& dead) {
-  if (event.fail_reason.value_or("").ends_with(input::oversized_mark(sink.source())))
-    return release_oversized(sink, event, dead);
+  if (input::is_dead_for_size(event, sink.source())) return release_oversized(sink, event, dead);
   const bool is_later_part = event.aggregate_type == input::kMessageAggregate && event.event_no != event.aggregate_id;
   if (event.event_type != kUnreadableType || is_later_part) return std::nullopt;
   const std::optional<input::KeptMessage> kept = input::kept_message(event, sink.plain_store());

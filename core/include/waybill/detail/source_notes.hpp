@@ -34,6 +34,7 @@ void write_source_place(IEventQueries& store, const std::string& source, const S
 [[nodiscard]] inline std::string log_cleaning_name(const std::string& source) { return source + " cleaning"; }
 
 /// A source whose `trouble` contains this text is not failing. It is on standby, while another relay reads the log.
+/// The list of relays stores the trouble, and other releases read it, so these words must never change.
 inline constexpr const char* kAnotherReader = "another relay follows this log";
 [[nodiscard]] inline bool stands_by(const std::string& trouble) {
   return trouble.find(kAnotherReader) != std::string::npos;
