@@ -29,6 +29,11 @@ constexpr std::size_t kRowsBeforeBacklog = 100;
 constexpr std::size_t kPredecessorsRead = 20;
 constexpr std::size_t kMaxAggregatesQueried = 50;
 
+/// The text of each explanation that can be a fault begins with this subject, which reword_for_all_events() replaces.
+constexpr std::string_view kSubject = "it ";
+
+std::string about_event(const char* predicate) { return std::string{kSubject} + predicate; }
+
 std::string destination_title(const DestinationHealth& one) {
   return (one.is_subscription ? "subscription " : "") + one.name;
 }
@@ -56,7 +61,7 @@ void reword_for_all_events(Problem& problem, const DestinationHealth& destinatio
   problem.detail = (problem.is_sampled ? "at least " : "") + backlog_text(problem.events, problem.deliveries) +
                    " for " + destination_title(destination) + (is_one ? " is " : " are ") +
                    (problem.kind == Kind::blocked ? "blocked" : "held up") + (is_one ? ": it " : "; the first ") +
-                   problem.detail.substr(problem.detail.find(' ') + 1);
+                   problem.detail.substr(kSubject.size());
 }
 
 /// Returns how many aggregates may be queried for blocked events outside the sample. While the store has postponed its
@@ -162,7 +167,7 @@ Explanation StoreInspector::explain_lease(const Event& event) const {
   if (*event.lock_until > now_ && !is_abandoned(holder, {since, *event.lock_until})) return lease;
   lease.kind = Kind::stale_lease;
   lease.detail = *event.lock_until > now_
-                     ? "it is leased until " + until + " to " + owner + ", which seems to be gone"
+                     ? about_event("is leased until ") + until + " to " + owner + ", which seems to be gone"
                      : "the lease of " + owner + " ran out at " + until +
                            ": the next relay takes it back, which counts as a failure, and tries again";
   return lease;
@@ -194,8 +199,8 @@ std::optional<Explanation> StoreInspector::explain_partition(const Event& event,
     const bool is_gone = holder != nullptr && holder->write_once ? !holder->running : is_abandoned(holder, one.lease);
     Explanation held{.kind = is_gone ? Kind::stale_lease : Kind::partition, .until = one.lease.until};
     held.holder = holder == nullptr ? one.owner : holder->owner;
-    held.detail = "it is in a partition that is leased until " + format_time(one.lease.until) + " to " + held.holder +
-                  (is_gone ? ", which seems to be gone" : "");
+    held.detail = about_event("is in a partition that is leased until ") + format_time(one.lease.until) + " to " +
+                  held.holder + (is_gone ? ", which seems to be gone" : "");
     return held;
   }
   return std::nullopt;
@@ -232,7 +237,7 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
 
 Explanation StoreInspector::explain_order(const Event& predecessor) const {
   Explanation order{.kind = blocks(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
-  order.detail = "it waits behind " + shown_number(predecessor.event_no) + " of its aggregate";
+  order.detail = about_event("waits behind ") + shown_number(predecessor.event_no) + " of its aggregate";
   if (order.kind == Kind::behind) return order;
   if (predecessor.publish_status == Status::failed) order.reason = predecessor.fail_reason.value_or("");
   if (!is_dead(predecessor)) order.until = predecessor.next_retry_time;

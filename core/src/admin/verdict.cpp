@@ -211,6 +211,7 @@ class VerdictBuilder {
   /// Adds the problems that this process knows of but that the store does not show, because they are not written yet or
   /// can't be written.
   void measure_own_service(const StoreStatus& own) {
+    // The problem and the recorded reason are the same error, but the problem may have a prefix.
     const auto says_it = [&](const Problem& one) { return !one.reason.empty() && own.problem.ends_with(one.reason); };
     const std::vector<Problem>& recorded = facts_.health.problems;
     if (!own.problem.empty() && std::none_of(recorded.begin(), recorded.end(), says_it))

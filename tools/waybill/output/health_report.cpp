@@ -9,6 +9,7 @@
 #include "output/json_text.hpp"
 #include "output/route_json.hpp"
 #include "output/text.hpp"
+#include "session.hpp"
 #include "subscriptions/report.hpp"
 
 namespace waybill::cli {
@@ -54,9 +55,14 @@ ordered_json route_health_json(const DestinationHealth& route) {
 }
 
 std::string advice_for(const Problem& problem, const Session& session) {
-  std::string cure = cure_for(problem, [&](std::string_view verb) { return command_for(session, verb); });
-  // No command reaches a store in the memory of another process, so the advice ends before the first.
-  if (const std::size_t command = cure.find(" --store memory:"); command != std::string::npos) {
+  // No command reaches a store in the memory of another process, so the advice ends with the clause before the first.
+  const std::string no_command(1, '\0');
+  std::string cure = cure_for(problem, [&](std::string_view verb) {
+    const bool is_in_memory =
+        !session.common.store.empty() && session.common.listed_as.empty() && session.store_url().scheme == "memory";
+    return is_in_memory ? no_command : command_for(session, verb);
+  });
+  if (const std::size_t command = cure.find(no_command); command != std::string::npos) {
     const std::size_t end = cure.rfind("; ", command);
     cure.resize(end == std::string::npos ? 0 : end);
   }

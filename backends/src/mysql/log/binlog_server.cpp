@@ -106,24 +106,26 @@ BinlogServer::Replication BinlogServer::membership() try {
 }
 
 // A promoted replica may keep its stopped channel. That is no problem if the last events were written on this server.
-std::string BinlogServer::trouble(const std::string& transaction) {
+std::optional<Finding> BinlogServer::trouble(const std::string& transaction) {
+  const auto finding = [](const char* seen, const char* advice) {
+    return requirement(false, "log-replica", seen, advice);
+  };
   const Replication state = replication();
-  if (state == Replication::running)
-    return logs_replicated_writes() ? ""
-                                    : "the server is a replica, and its log lacks what it gets; follow the primary";
-  if (state == Replication::unknown) return {};
+  if (state == Replication::running && !logs_replicated_writes())
+    return finding("the server is a replica, and its log lacks what it gets", "follow the primary");
+  if (state == Replication::running || state == Replication::unknown) return {};
   if (is_read_only()) {
     const Replication member = membership();
     if (member == Replication::running || member == Replication::unknown) return {};
-    return "the server is read-only and does not replicate, so new commits do not reach its log; follow the primary, "
-           "or list all hosts in the URL";
+    return finding("the server is read-only and does not replicate, so new commits do not reach its log",
+                   "follow the primary, or list all hosts in the URL");
   }
   const std::string source = transaction.substr(0, transaction.find(':'));
   const bool is_own = is_mariadb_ ? source.ends_with('-' + variable("server_id")) : source == uuid();
   const bool is_gtid = !transaction.empty() && transaction.find('@') == std::string::npos;
   if (state == Replication::none || is_own || !is_gtid || has_other_primaries()) return {};
-  return "the server's replication has stopped, so new commits do not reach its log; START REPLICA, or if it was "
-         "promoted, RESET REPLICA ALL";
+  return finding("the server's replication has stopped, so new commits do not reach its log",
+                 "START REPLICA, or if it was promoted, RESET REPLICA ALL");
 }
 
 BinlogServer::Rows BinlogServer::log_status() {
@@ -177,9 +179,7 @@ std::vector<Finding> BinlogServer::requirements() {
 
 std::vector<Finding> BinlogServer::advice() {
   std::vector<Finding> findings;
-  if (const std::string seen = trouble({}); !seen.empty())
-    findings.push_back(
-        requirement(false, "log-replica", seen.substr(0, seen.find("; ")), seen.substr(seen.find("; ") + 2)));
+  if (const std::optional<Finding> seen = trouble({})) findings.push_back(*seen);
   if (variable("binlog_row_metadata") != "FULL")
     findings.push_back(
         {Finding::Level::warning, "log-metadata",

@@ -34,7 +34,7 @@ class BinlogServer {
   [[nodiscard]] std::vector<Finding> advice();
   /// Returns why the application's commits do not reach this log, or nothing. `transaction` names the last one that had
   /// events, if that is known.
-  [[nodiscard]] std::string trouble(const std::string& transaction);
+  [[nodiscard]] std::optional<Finding> trouble(const std::string& transaction);
 
   /// Returns the server's log files, oldest first. The list is never empty.
   [[nodiscard]] std::vector<File> files();

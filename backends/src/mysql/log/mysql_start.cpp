@@ -176,7 +176,10 @@ void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
   read_table({std::move(rows), socket});
 }
 
-void MysqlReader::note_trouble() { trouble_ = server_.trouble(position_.transaction); }
+void MysqlReader::note_trouble() {
+  const std::optional<Finding> seen = server_.trouble(position_.transaction);
+  trouble_ = seen ? seen->detail + "; " + seen->advice : "";
+}
 
 void MysqlReader::check_server() {
   // The URL may lead to another server by now.
