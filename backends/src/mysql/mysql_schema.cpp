@@ -197,7 +197,7 @@ bool run_init(Connection& connection, const MysqlOptions& options, std::vector<s
                                .missing = [&] { return missing(whole); },
                                .migrate = [&](std::size_t from) { run_migrations(connection, options, from); },
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
-  create_delivery_tables(statements, options.table, run.log(), missing, [](const auto& work) { work(); });
+  run.add_delivery_tables(options.table, missing, [](const auto& work) { work(); });
   return has_new_zone;
 }
 

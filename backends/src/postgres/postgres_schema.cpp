@@ -200,9 +200,10 @@ std::vector<std::string> postgres_init_plan(const PostgresOptions& options) {
   if (postgres::lacks_schema(statements, options.schema)) plan.push_back("create schema " + options.schema);
   backends::InitRun run(statements, options.log, &plan);
   postgres::bring_up_to_date(run, connection, options);
+  std::string listed;  // The chosen table may be that of the jobs.
   for (const std::optional<TableModel>& model : {std::optional(*known_table("biz_message_event")), options.table})
     if (model && !has_table(statements, model->delivery_table) &&
-        (plan.empty() || !plan.back().ends_with(model->delivery_table)))
+        std::exchange(listed, model->delivery_table) != model->delivery_table)
       plan.push_back("create table " + model->delivery_table);
   return plan;
 }

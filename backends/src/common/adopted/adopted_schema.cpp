@@ -219,7 +219,8 @@ std::vector<std::string> tables_of(Statements& statements, const TableModel& giv
 
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
                             const MissingOf& missing_of,
-                            const std::function<void(const std::function<void()>&)>& at_once) {
+                            const std::function<void(const std::function<void()>&)>& at_once,
+                            const std::function<bool()>& excuses_jobs) {
   const auto create = [&](const TableModel& given) {
     at_once([&] {
       const DeliveryTablesPlan plan(statements, given);
@@ -245,7 +246,8 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
   } catch (const StorageError& error) {
     // A user's own table of that name must not prevent the outbox from being created.
     if (error.code() != ErrorCode::schema) throw;
-    if (log) log(LogLevel::warning, std::string("`waybill work` is not possible here: ") + error.what());
+    const bool is_excused = excuses_jobs && excuses_jobs();
+    if (log && !is_excused) log(LogLevel::warning, std::string("`waybill work` is not possible here: ") + error.what());
   }
   if (chosen) create(*chosen);
 }

@@ -76,20 +76,33 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
   };
   dry_run_.emplace(std::move(driver));
   log_ = [this, told = std::move(log_)](LogLevel level, std::string_view line) {
-    // The jobs' delivery table can't be worked out while the jobs table is only planned.
-    const bool is_new = std::find(plan_->begin(), plan_->end(), "create table biz_message_event") != plan_->end();
-    if (is_new && line.starts_with("`waybill work`"))
-      plan("create table " + known_table(kJobsName)->delivery_table);
-    else if (level != LogLevel::info && told)
-      told(level, line);
+    if (level != LogLevel::info && told) told(level, line);
   };
 }
 
-// The indexes of a new table are not listed.
 void InitRun::plan(std::string line) {
-  const auto has = [&](const std::string& one) { return std::find(plan_->begin(), plan_->end(), one) != plan_->end(); };
-  if (line.starts_with("create index") && has("create table " + line.substr(line.rfind(' ') + 1))) return;
-  if (!has(line)) plan_->push_back(std::move(line));
+  if (std::find(plan_->begin(), plan_->end(), line) == plan_->end()) plan_->push_back(std::move(line));
+}
+
+std::vector<MissingPart> InitRun::parts_to_make(std::vector<MissingPart> missing) {
+  if (plan_ == nullptr) return missing;
+  for (const MissingPart& part : missing)
+    if (part.kind.empty() && part.index.empty()) planned_tables_.insert(part.table);
+  std::erase_if(missing, [&](const MissingPart& part) {
+    return part.kind.empty() && !part.index.empty() && planned_tables_.contains(part.table);
+  });
+  return missing;
+}
+
+void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const MissingOf& missing_of,
+                                  const std::function<void(const std::function<void()>&)>& at_once) {
+  const auto to_make = [&](const std::string& script) { return parts_to_make(missing_of(script)); };
+  create_delivery_tables(statements(), chosen, log_, to_make, at_once, [&] {
+    // The jobs' delivery table can't be worked out while the jobs table is only planned.
+    if (!planned_tables_.contains(kJobsName)) return false;
+    plan("create table " + known_table(kJobsName)->delivery_table);
+    return true;
+  });
 }
 
 // Changes are logged as warnings, so that --quiet does not hide them.
@@ -185,7 +198,7 @@ void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
   const std::vector<MissingPart> missing = steps.missing();
   for (const MissingPart& part : before)
     if (is_told(part) && !is_among(missing, part.table, part.index)) log_(LogLevel::info, "created " + part.name());
-  for (const MissingPart& part : missing)
+  for (const MissingPart& part : parts_to_make(missing))
     if (!is_among(uncreatable_keys_, part.table, part.index))
       make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
   note_makers(statements(), steps.rules);

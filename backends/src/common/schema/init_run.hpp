@@ -1,6 +1,8 @@
 #pragma once
 // One run of `init` in any dialect: the changes that it makes and how it reports them.
 
+#include <set>
+
 #include "common/schema/drift.hpp"
 #include "common/schema/schema.hpp"
 
@@ -26,17 +28,22 @@ class InitRun {
   InitRun& operator=(const InitRun&) = delete;
 
   [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_statements_; }
-  /// Returns the log to pass to make_parts() and create_delivery_tables().
+  /// Returns the log of this run. That of a dry run drops the lines of level `info`.
   [[nodiscard]] const LogSink& log() const noexcept { return log_; }
 
   /// Migrates and repairs the tables of version `found`. Throws StorageError `schema` if the user must decide.
   void bring_up_to_date(std::size_t found, const Steps& steps);
+  /// Calls create_delivery_tables() as a part of this run, after bring_up_to_date().
+  void add_delivery_tables(const std::optional<TableModel>& chosen, const MissingOf& missing_of,
+                           const std::function<void(const std::function<void()>&)>& at_once);
   /// Runs `work`, except in a dry run, and reports it. `verb` must form its past tense by adding a `d`.
   void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
 
  private:
   void report(std::string_view verb, const std::string& what);
   void plan(std::string line);
+  /// Returns the parts to make. A dry run remembers the new tables among them, and does not list their indexes.
+  [[nodiscard]] std::vector<MissingPart> parts_to_make(std::vector<MissingPart> missing);
   void adopt(const Steps& steps);
   void mend(TableDrift drift, const Steps& steps);
   /// Gives the table's archive the columns that the application has added to the table.
@@ -46,6 +53,7 @@ class InitRun {
   LogSink log_;
   std::vector<std::string>* plan_;
   std::optional<Statements> dry_run_;
+  std::set<std::string> planned_tables_;
   std::vector<MissingPart> uncreatable_keys_;  ///< Keys that can't be created, each with the reason in `text`.
 };
 

@@ -97,7 +97,7 @@ void run_init(backends::InitRun& run, const SqliteOptions& options,
               const std::function<void(const std::function<void()>&)>& at_once) {
   at_once([&] { migrate(run, options); });
   const auto missing = [&](const std::string& script) { return missing_with_free_names(run.statements(), script); };
-  create_delivery_tables(run.statements(), options.table, run.log(), missing, at_once);
+  run.add_delivery_tables(options.table, missing, at_once);
 }
 
 }  // namespace
