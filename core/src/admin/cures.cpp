@@ -3,6 +3,7 @@
 #include <array>
 
 #include "ascii.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/relay_list.hpp"
 #include "waybill/health.hpp"
 #include "waybill/quoting.hpp"
@@ -10,48 +11,54 @@
 namespace waybill {
 namespace {
 
+using namespace error_marks;
+
 // Advice for a destination's error, chosen by the error's text.
 struct ErrorAdvice {
-  // The advice fits an error that contains one of these, in lower case.
+  // The advice fits an error that contains one of these, in any letter case.
   std::array<std::string_view, 6> keywords;
   std::string_view text;
 };
 
-/// The first entry that fits is used.
+/// The first entry that fits is used. The constants are Waybill's own words. The literals are those of protocols,
+/// libraries and servers, of which only the text is stored.
 constexpr auto kErrorAdvice = std::to_array<ErrorAdvice>({
-    {{"the handler ", "running handler", "a handler blocks"}, "see the log of the service that has the handlers"},
-    {{"no handler for"}, "give the service a handler for that type, or for * to ignore all other types"},
-    {{"can't start '"}, "install the program, or correct its path and permissions for the relay's user"},
-    {{"not an allowed destination"}, "add it to the relay's allowed destinations, or give it another URL"},
-    {{"subscribers are"}, "start the subscribers that its URL requires"},
+    {{kTheHandler, kAllHandlersHang, kServiceIsSilent}, "see the log of the service that has the handlers"},
+    {{kNoHandlerFor}, "give the service a handler for that type, or for * to ignore all other types"},
+    {{kCannotStart}, "install the program, or correct its path and permissions for the relay's user"},
+    {{kNotAllowed}, "add it to the relay's allowed destinations, or give it another URL"},
+    {{kSubscribersAre}, "start the subscribers that its URL requires"},
     {{"oom command"}, "trim the streams that have been read, or raise Redis's maxmemory"},
     {{"wrongtype "}, "that key of Redis is not a stream: rename it, or put another name into the URL"},
-    {{"has not returned within"}, "find what blocks its handler and restart the program, or raise its lease"},
+    {{kHasNotReturned}, "find what blocks its handler and restart the program, or raise its lease"},
     {{"noperm "}, "allow its user that command and that key in Redis's ACL"},
-    {{"not the primary", "read only replica", "cluster's redirections"}, "put the stream's primary into its URL"},
-    {{"replicas have confirmed"}, "start the missing replicas, or lower replicas= in its URL"},
-    {{"no aws credentials"}, "give the relay AWS credentials, or mend the source of them that the error names"},
-    {{"no such queue or topic", "valid name in aws"}, "create it, or correct the region, account and name in its URL"},
-    {{"its kms key"}, "enable the key, and allow the relay kms:GenerateDataKey and kms:Decrypt on it"},
-    {{"clock differs from that of aws"}, "set the clock of the relay's machine, as with NTP"},
+    {{kNotThePrimary, "read only replica", kClusterRedirections}, "put the stream's primary into its URL"},
+    {{kReplicasConfirmed}, "start the missing replicas, or lower replicas= in its URL"},
+    {{kNoAwsCredentials}, "give the relay AWS credentials, or mend the source of them that the error names"},
+    {{kNoSuchQueue, kValidAwsName}, "create it, or correct the region, account and name in its URL"},
+    {{kKmsKeyUnusable}, "enable the key, and allow the relay kms:GenerateDataKey and kms:Decrypt on it"},
+    {{kClockDiffersFromAws}, "set the clock of the relay's machine, as with NTP"},
     {{"http 3"}, "put the address that it redirects to into its URL"},
     {{"http 410"}, "the receiver has retired this address: set another one"},
-    {{"http 429", "throttled by aws"}, "the receiver asks for fewer requests: set a rate for it"},
+    {{"http 429", kThrottledByAws}, "the receiver asks for fewer requests: set a rate for it"},
     {{"http 5"}, "the service behind this address fails or is overloaded: see its log"},
-    {{"http 407", "the proxy", "unsupported proxy"}, "check the proxy's address and credentials"},
+    {{"http 407", kProxyRefuses, kProxyHasNoAddress, "the proxy", "unsupported proxy"},
+     "check the proxy's address and credentials"},
     {{"http 401", "http 403", "authenticat", "authoriz", "access_refused", "password"},
      "check its credentials, and what they may do at the destination"},
-    {{"dns:", "resolve", "lookup", "not known"}, "correct the host's name in its URL, or the relay's DNS"},
+    {{kHostHasNoAddress, "dns:", "resolve", "lookup", "not known"},
+     "correct the host's name in its URL, or the relay's DNS"},
     {{"refused"}, "nothing listens there: start the destination, or correct host and port in its URL"},
-    {{"certificate"}, "renew the certificate, or name its authority with ca_file= in its URL"},
-    {{"tls ", "tls:", "is no http", "is not http"}, "check that the scheme and the port of its URL fit each other"},
-    {{"no whole answer"}, "the destination hangs or is slow: see its log, or raise timeout= in its URL"},
-    {{"no connection", "timed out", "unreachable"},
-     "check that the host runs, and the network and firewall on the way"},
-    {{"standard output"}, "check the program that reads the relay's output"},
+    {{kUntrustedCertificate, kOwnCertificateUnusable, "certificate"},
+     "renew the certificate, or name its authority with ca_file= in its URL"},
+    {{kTlsFailed, kAuthoritiesUnreadable, kNoHttp, "tls ", "tls:", "is not http"},
+     "check that the scheme and the port of its URL fit each other"},
+    {{kNoWholeAnswer}, "the destination hangs or is slow: see its log, or raise timeout= in its URL"},
+    {{kNoConnection, "timed out", "unreachable"}, "check that the host runs, and the network and firewall on the way"},
+    {{kStandardOutput}, "check the program that reads the relay's output"},
 });
 
-/// Writes the cure of one problem.
+/// Writes the cure of one problem. Its clauses are separated by `; `, and a caller may cut it there.
 class AdviceWriter {
  public:
   AdviceWriter(const Problem& problem, const CommandSpelling& spell)
@@ -187,7 +194,7 @@ std::string_view cure_for(std::string_view error) {
       in_lower_case(error.starts_with("HTTP ") ? error.substr(0, error.find_first_of(" :", 5)) : error);
   for (const ErrorAdvice& cure : kErrorAdvice)
     for (const std::string_view keyword : cure.keywords)
-      if (!keyword.empty() && reason.find(keyword) != std::string::npos) return cure.text;
+      if (!keyword.empty() && reason.find(in_lower_case(keyword)) != std::string::npos) return cure.text;
   return "check that the destination runs, and see its log";
 }
 

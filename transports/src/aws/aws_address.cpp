@@ -7,6 +7,7 @@
 #include <cstdlib>
 
 #include "aws/pasted_address.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/quoting.hpp"
 
@@ -91,8 +92,8 @@ std::string invalid_name_reason(Service service, std::string_view path) {
   (void)detail::cut_word(path, '/');
   if (path.size() <= longest && is_word(path.substr(0, path.size() - (path.ends_with(kFifo) ? kFifo.size() : 0))))
     return {};
-  return "'" + printable_line(path) + "' is not a valid name in AWS, which takes up to " + std::to_string(longest) +
-         " letters, digits, - and _, and the ending .fifo";
+  return "'" + printable_line(path) + "' is not a " + error_marks::kValidAwsName + ", which takes up to " +
+         std::to_string(longest) + " letters, digits, - and _, and the ending .fifo";
 }
 
 Address address_of(Service service, const Settings& settings) {

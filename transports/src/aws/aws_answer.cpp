@@ -6,6 +6,7 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/text.hpp"
 
 namespace waybill::brokers::aws {
@@ -87,14 +88,14 @@ Meaning meaning_of(const Refusal& refusal) {
   const std::string message = detail::folded(refusal.message);
   // These come first because AWS calls them the sender's fault too, though nothing is wrong with the message.
   if (contains_any_of(code, {"throttl", "limitexceeded", "overlimit", "toomanyrequests", "http 429"}))
-    return {Kind::no_topic, "throttled by AWS"};
-  if (contains_any_of(code, {"kms"})) return {Kind::no_topic, "its KMS key can't be used"};
+    return {Kind::no_topic, error_marks::kThrottledByAws};
+  if (contains_any_of(code, {"kms"})) return {Kind::no_topic, error_marks::kKmsKeyUnusable};
   if (contains_any_of(code, {"accessdenied", "authorization"})) return {Kind::no_topic, "not authorized"};
   if (contains_any_of(code, {"queuedoesnotexist", "nonexistentqueue", "notfound"}))
-    return {Kind::no_topic, "no such queue or topic"};
+    return {Kind::no_topic, error_marks::kNoSuchQueue};
   if (contains_any_of(code, {"requestexpired", "skewed"}) ||
       (contains_any_of(code, {"signature"}) && contains_any_of(message, {"signature expired", "not yet current"})))
-    return {Kind::no_broker, "the relay's clock differs from that of AWS"};
+    return {Kind::no_broker, error_marks::kClockDiffersFromAws};
   if (contains_any_of(code, {"token", "signature", "unrecognizedclient", "invalidsecurity", "accesskey"}))
     return {Kind::no_broker, "authentication failed"};
 

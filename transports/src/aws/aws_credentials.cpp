@@ -13,6 +13,7 @@
 #include "broker/client_support.hpp"
 #include "http/answer_text.hpp"
 #include "http/http_client.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/text_file.hpp"
 
@@ -182,7 +183,7 @@ Credentials fetch_credentials(const Settings& settings, const std::string& regio
       "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add credentials_file=FILE, metadata=container (ECS, EKS Pod "
       "Identity) or metadata=instance (EC2) to the URL");
 } catch (const ConfigError& error) {
-  throw TransportError(std::string{"no AWS credentials: "} + error.what());
+  throw TransportError(std::string{error_marks::kNoAwsCredentials} + ": " + error.what());
 }
 
 }  // namespace waybill::brokers::aws

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "broker/client_support.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/broker.hpp"
@@ -43,7 +44,8 @@ class Connector {
     if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.over())) begin();
     // The connector waits a little longer than the client, whose own error says more.
     if (!attempt_ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
-      throw TransportError("no connection within " + format_duration(std::min(most, settings_.connect_timeout)) +
+      throw TransportError(std::string{error_marks::kNoConnection} + " within " +
+                           format_duration(std::min(most, settings_.connect_timeout)) +
                            ": the host or its name server does not answer");
     thread_.join();
     if (!attempt_->client) throw TransportError(attempt_->failure);

@@ -10,6 +10,7 @@
 #include "common/http_text.hpp"
 #include "confined/ip_address.hpp"
 #include "confined/web_scheme.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/confined.hpp"
 
@@ -141,7 +142,7 @@ AllowedDestinations::AllowedDestinations(std::vector<std::string> globs) : globs
 
 std::string AllowedDestinations::refusal(const Url& url) const {
   const Url place = canonical_location(url);
-  const std::string refused = "'" + url.redacted() + "' is not an allowed destination";
+  const std::string refused = "'" + url.redacted() + "' is " + error_marks::kNotAllowed;
   if (is_web(place) && is_nonstandard_ip_notation(place.host))
     return refused + "; write an address as four decimal numbers";
   if (is_web(place) && transports::path_climbs(place.path)) return refused + "; its path has .. in it";

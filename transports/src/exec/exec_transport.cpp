@@ -7,6 +7,7 @@
 #include "common/serial_transport.hpp"
 #include "waybill/binary_body.hpp"
 #include "waybill/detail/child_process.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/limits.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/transports/exec.hpp"
@@ -64,7 +65,7 @@ class ExecTransport final : public transports::SerialTransport {
   [[nodiscard]] Outcome judge(const detail::RunResult& result, Duration limit) const {
     const std::string& program = options_.command.front();
     if (result.start_error != 0)
-      return Outcome::unavailable("can't start '" + program +
+      return Outcome::unavailable(error_marks::kCannotStart + program +
                                   "': " + std::generic_category().message(result.start_error));
     if (result.timed_out)
       return Outcome::retry(program + " took longer than " + format_duration(limit) + " and was killed" +

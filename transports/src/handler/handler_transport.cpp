@@ -2,6 +2,7 @@
 
 #include "common/handler_outcomes.hpp"
 #include "common/serial_transport.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/transports/handler.hpp"
 
 namespace waybill {
@@ -23,7 +24,8 @@ class HandlerTransport final : public transports::SerialTransport {
   [[nodiscard]] Outcome deliver_one(const Event& event, Duration /*budget*/) override {
     const HandlerMap::Handler* handler = handlers_->find(event.event_type);
     if (handler == nullptr)
-      return unreadable(Outcome::rejected("no handler for event type '" + event.event_type + "'"));
+      return unreadable(
+          Outcome::rejected(std::string{error_marks::kNoHandlerFor} + " event type '" + event.event_type + "'"));
     try {
       (*handler)(event);
       return transports::handled_outcome();
@@ -40,7 +42,8 @@ class HandlerTransport final : public transports::SerialTransport {
     } catch (const std::exception& error) {
       return transports::failed_outcome(error.what());
     } catch (...) {
-      return transports::failed_outcome("the handler threw something that is no std::exception");
+      return transports::failed_outcome(std::string{error_marks::kTheHandler} +
+                                        "threw something that is no std::exception");
     }
   }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/handler_outcomes.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/uncounted.hpp"
 
 namespace waybill::transports {
@@ -27,8 +28,8 @@ AbandonedEvent::AbandonedEvent(const Event& event)
 // `send --again` may have followed. That command and `retry` set the count to 0, and keep the reason of a failure.
 void AbandonedEvent::follow(const Event& event) {
   const bool is_next_claim = event.version == version_ || event.version == version_ + 1;
-  const bool was_counted =
-      event.fail_reason && *event.fail_reason != kServiceIsSilent && !event.fail_reason->ends_with(detail::kUncounted);
+  const bool was_counted = event.fail_reason && *event.fail_reason != error_marks::kServiceIsSilent &&
+                           !event.fail_reason->ends_with(detail::kUncounted);
   const bool was_reset = event.retry_count < retry_count_ || (event.retry_count == 0 && was_counted);
   if (!is_next_claim || was_reset || event.create_time != created_) is_same_job_ = false;
   version_ = event.version;
@@ -99,7 +100,8 @@ std::optional<Outcome> OpenCalls::recall(const Event& event) {
     for (AbandonedEvent& left : call.events)
       if (left.is(event)) left.follow(event);
     if (call.answer && !call.events.empty() && call.events.front().is(event))
-      known = failed_outcome("the handler is past its time limit, and still runs from an earlier attempt");
+      known = failed_outcome(std::string{error_marks::kTheHandler} +
+                             "is past its time limit, and still runs from an earlier attempt");
   }
   return known;
 }
@@ -120,11 +122,11 @@ std::string OpenCalls::outage() const {
   std::size_t hanging = 0;
   for (const auto& [id, call] : calls_) {
     if (!call.is_abandoned) continue;
-    if (!call.answer) return kServiceIsSilent;
+    if (!call.answer) return error_marks::kServiceIsSilent;
     ++hanging;
   }
   if (hanging < concurrency_) return {};
-  return "every running handler is past its time limit, and ignores the interruption; restart the service";
+  return std::string{error_marks::kAllHandlersHang} + ", and ignores the interruption; restart the service";
 }
 
 void OpenCalls::record(Id id, CallAnswer answer) {

@@ -118,6 +118,4 @@ class OpenCalls {
   std::string ended_;
 };
 
-inline constexpr const char* kServiceIsSilent = "the service does not answer; it is suspended, or a handler blocks it";
-
 }  // namespace waybill::transports

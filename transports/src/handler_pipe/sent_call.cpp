@@ -7,6 +7,7 @@
 
 #include "common/handler_outcomes.hpp"
 #include "handler_pipe/call_message.hpp"
+#include "waybill/detail/error_marks.hpp"
 
 namespace waybill::transports {
 namespace {
@@ -95,10 +96,10 @@ std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& ans
   if (cancelled_ == Cancelled::for_stop) return Outcome::not_attempted("the relay stopped before the handler ended");
   if (answer) {
     const Duration budget = std::chrono::duration_cast<std::chrono::milliseconds>(time_budget_);
-    return failed_outcome("the handler took longer than " +
+    return failed_outcome(std::string{error_marks::kTheHandler} + "took longer than " +
                           format_duration(std::min(service_.handlers.timeout, budget)));
   }
-  Outcome outcome = Outcome::unavailable(kServiceIsSilent);
+  Outcome outcome = Outcome::unavailable(error_marks::kServiceIsSilent);
   outcome.in_doubt = deliveries_.size() == 1;
   return outcome;
 }

@@ -11,6 +11,7 @@
 
 #include "common/handler_outcomes.hpp"
 #include "handler_pipe/service_transport.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/json.hpp"
@@ -63,8 +64,9 @@ std::optional<Outcome> failure_in(const ServiceMessage& message) {
   reason = printable_line(reason);
   // Without the words in front, an exception such as "connection refused" would read as a fault of the relay.
   const AskedWait after = message.milliseconds("after_ms");
-  if (failure == "later") return retry_later_outcome("the handler asked to wait: " + reason, after);
-  reason = "the handler failed: " + reason;
+  if (failure == "later")
+    return retry_later_outcome(std::string{error_marks::kTheHandler} + "asked to wait: " + reason, after);
+  reason = std::string{error_marks::kTheHandler} + "failed: " + reason;
   if (failure == "down") return dependency_down_outcome(reason, after);
   return failure == "reject" ? Outcome::rejected(reason) : failed_outcome(reason);
 }

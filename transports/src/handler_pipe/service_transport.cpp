@@ -9,6 +9,7 @@
 
 #include "handler_pipe/call_message.hpp"
 #include "handler_pipe/sent_call.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/sender.hpp"
 
@@ -154,8 +155,8 @@ class ServiceTransport final : public ITransport, private ISender {
     const std::set<std::string>& types = service_.handlers.types;
     // Claims pass over such events, but a store need not heed that.
     if (!types.contains(event.event_type) && !types.contains("*")) {
-      Outcome outcome = Outcome::unavailable("the service has no handler for the type '" +
-                                             printable_line(event.event_type) + "', and none for '*'");
+      Outcome outcome = Outcome::unavailable(std::string{"the service has "} + error_marks::kNoHandlerFor +
+                                             " the type '" + printable_line(event.event_type) + "', and none for '*'");
       outcome.endpoint.event_type = true;
       return outcome;
     }

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "http/http_outcome.hpp"
+#include "waybill/detail/error_marks.hpp"
 
 namespace waybill::transports {
 
@@ -16,24 +17,24 @@ struct CurlError {
 };
 
 inline constexpr std::array<CurlError, 19> kCurlErrors{{
-    {CURLE_COULDNT_RESOLVE_HOST, Ended::Kind::away, "DNS: the host has no address"},
-    {CURLE_COULDNT_RESOLVE_PROXY, Ended::Kind::away, "DNS: the proxy has no address"},
-    {CURLE_COULDNT_CONNECT, Ended::Kind::away, "no connection"},
-    {CURLE_INTERFACE_FAILED, Ended::Kind::away, "no connection"},
-    {CURLE_SSL_CONNECT_ERROR, Ended::Kind::away, "TLS failed"},
-    {CURLE_PEER_FAILED_VERIFICATION, Ended::Kind::away, "TLS: the certificate is not trusted"},
-    {CURLE_SSL_CERTPROBLEM, Ended::Kind::away, "TLS: our own certificate can't be used"},
-    {CURLE_SSL_CIPHER, Ended::Kind::away, "TLS failed"},
-    {CURLE_SSL_CACERT_BADFILE, Ended::Kind::away, "TLS: the file of authorities can't be read"},
-    {CURLE_SSL_ISSUER_ERROR, Ended::Kind::away, "TLS: the certificate is not trusted"},
-    {CURLE_PROXY, Ended::Kind::away, "the proxy refuses"},
+    {CURLE_COULDNT_RESOLVE_HOST, Ended::Kind::away, error_marks::kHostHasNoAddress},
+    {CURLE_COULDNT_RESOLVE_PROXY, Ended::Kind::away, error_marks::kProxyHasNoAddress},
+    {CURLE_COULDNT_CONNECT, Ended::Kind::away, error_marks::kNoConnection},
+    {CURLE_INTERFACE_FAILED, Ended::Kind::away, error_marks::kNoConnection},
+    {CURLE_SSL_CONNECT_ERROR, Ended::Kind::away, error_marks::kTlsFailed},
+    {CURLE_PEER_FAILED_VERIFICATION, Ended::Kind::away, error_marks::kUntrustedCertificate},
+    {CURLE_SSL_CERTPROBLEM, Ended::Kind::away, error_marks::kOwnCertificateUnusable},
+    {CURLE_SSL_CIPHER, Ended::Kind::away, error_marks::kTlsFailed},
+    {CURLE_SSL_CACERT_BADFILE, Ended::Kind::away, error_marks::kAuthoritiesUnreadable},
+    {CURLE_SSL_ISSUER_ERROR, Ended::Kind::away, error_marks::kUntrustedCertificate},
+    {CURLE_PROXY, Ended::Kind::away, error_marks::kProxyRefuses},
     {CURLE_OUT_OF_MEMORY, Ended::Kind::away, "out of memory"},
     {CURLE_GOT_NOTHING, Ended::Kind::silent, "reset: the connection was closed without an answer"},
     {CURLE_RECV_ERROR, Ended::Kind::silent, "reset: the connection broke"},
     {CURLE_SEND_ERROR, Ended::Kind::silent, "reset: the connection broke"},
     {CURLE_PARTIAL_FILE, Ended::Kind::silent, "the connection was closed in the middle of the answer"},
-    {CURLE_WEIRD_SERVER_REPLY, Ended::Kind::silent, "the answer is no HTTP"},
-    {CURLE_UNSUPPORTED_PROTOCOL, Ended::Kind::silent, "the answer is no HTTP"},
+    {CURLE_WEIRD_SERVER_REPLY, Ended::Kind::silent, error_marks::kNoHttp},
+    {CURLE_UNSUPPORTED_PROTOCOL, Ended::Kind::silent, error_marks::kNoHttp},
     {CURLE_HTTP2_STREAM, Ended::Kind::silent, "the stream was reset"},
 }};
 

@@ -20,6 +20,7 @@
 #include "http/html_text.hpp"
 #include "http/http_poller.hpp"
 #include "http/shown_headers.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/shared_connections.hpp"
 #include "waybill/error.hpp"
 #include "waybill/redaction.hpp"
@@ -294,7 +295,8 @@ class Transfer final : public HttpPoller::Listener {
   void describe_timeout(const std::string& text, Ended& ended) const {
     ended.kind = is_connected_ ? Ended::Kind::silent : Ended::Kind::away;
     ended.reason =
-        is_connected_ ? "no whole answer within " + format_duration(timeout_) : "no connection in time: " + text;
+        is_connected_ ? std::string{error_marks::kNoWholeAnswer} + " within " + format_duration(timeout_)
+                      : std::string{error_marks::kNoConnection} + " in time: " + text;
   }
 
   void describe(CURLcode code, Ended& ended) const {
@@ -323,7 +325,7 @@ class Transfer final : public HttpPoller::Listener {
     ended.reason = known == kCurlErrors.end() ? text : std::string(known->what) + " (" + text + ")";
     if (proxy_status >= 300) {
       ended.kind = Ended::Kind::away;
-      ended.reason = "the proxy refuses: HTTP " + std::to_string(proxy_status);
+      ended.reason = std::string{error_marks::kProxyRefuses} + ": HTTP " + std::to_string(proxy_status);
     } else if (code == CURLE_COULDNT_CONNECT && system_error == ECONNREFUSED) {
       ended.reason = "refused: " + text;
     }

@@ -12,6 +12,7 @@
 
 #include "components.hpp"
 #include "redis/redis_primary.hpp"
+#include "waybill/detail/error_marks.hpp"
 
 namespace waybill::brokers {
 namespace redis {
@@ -96,8 +97,8 @@ class StreamProducer final : public IProducer {
   static std::string text_of(Duration wait) { return std::to_string(whole_milliseconds(wait)); }
 
   [[nodiscard]] std::string too_few_replicas_text() const {
-    return "only " + std::to_string(confirming_replicas_) + " of " + std::to_string(required_replicas_) +
-           " replicas have confirmed";
+    return "only " + std::to_string(confirming_replicas_) + " of " + std::to_string(required_replicas_) + " " +
+           error_marks::kReplicasConfirmed;
   }
 
   /// Asks whether the entries so far are replicated: WAIT counts the replicas that have them, and INFO shows whether
@@ -173,8 +174,8 @@ class StreamProducer final : public IProducer {
     if (starts_with_any(error, {"WRONGTYPE", "NOPERM", "ERR The stream has exhausted"})) {
       receipts.push_back({sent.tag, Receipt::Kind::no_topic, of_stream});
     } else if (starts_with_any(error, {"MOVED ", "ASK "})) {
-      receipts.push_back(
-          {sent.tag, Receipt::Kind::no_topic, of_stream + "; a cluster's redirections are not followed"});
+      receipts.push_back({sent.tag, Receipt::Kind::no_topic,
+                          of_stream + "; a " + error_marks::kClusterRedirections + " are not followed"});
       reason_to_leave_ = error;  // After a failover, the URL may lead to the right node.
     } else {
       // OOM, READONLY, LOADING, MISCONF and whatever is unknown are no fault of the event.

@@ -8,6 +8,8 @@
 #include <mutex>
 #include <thread>
 
+#include "waybill/detail/error_marks.hpp"
+
 namespace waybill::brokers::redis {
 namespace {
 
@@ -80,12 +82,13 @@ void require_primary(Connection& connection, const Host& host) {
   const std::string error = error_of(*hello);
   if (error.starts_with("NOAUTH")) throw TransportError("NOAUTH the server needs a password; set password_file");
   if (error.starts_with("DENIED") || error.starts_with("ERR max number")) throw TransportError(error);
-  if (value_of(*hello, "mode") == "sentinel") throw TransportError("it is a Sentinel, not the primary");
+  if (value_of(*hello, "mode") == "sentinel")
+    throw TransportError(std::string{"it is a Sentinel, "} + error_marks::kNotThePrimary);
   if (value_of(*hello, "role") != "replica") return;
   // Forget this host. An expired suspicion of a failover would otherwise let it be trusted at once in a later one.
   const std::lock_guard lock(host_histories().mutex);
   host_histories().by_host.erase(host.text());
-  throw TransportError("it is a replica, not the primary");
+  throw TransportError(std::string{"it is a replica, "} + error_marks::kNotThePrimary);
 }
 
 std::string_view info_in(const redisReply& reply) {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/event_line.hpp"
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/in_order.hpp"
 #include "waybill/transports/stdout.hpp"
 
@@ -60,15 +61,16 @@ std::size_t write_bytes(int fd, bool may_block, std::string_view bytes, SteadyCl
 }
 
 std::string describe(int error) {
+  const std::string output = error_marks::kStandardOutput;
   switch (error) {
     case EPIPE:
-      return "the reader of standard output is gone";
+      return "the reader of " + output + " is gone";
     case EBADF:
-      return "standard output is closed";
+      return output + " is closed";
     case EAGAIN:
-      return "the reader of standard output is too slow";
+      return "the reader of " + output + " is too slow";
     default:
-      return "standard output: " + std::generic_category().message(error);
+      return output + ": " + std::generic_category().message(error);
   }
 }
 

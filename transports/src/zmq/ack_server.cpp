@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "waybill/detail/error_marks.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/error.hpp"
 #include "waybill/memory_budget.hpp"
@@ -249,11 +250,12 @@ std::string AckServer::who_is_away() const {
     const auto peer = peers_.find(name);
     if (peer == peers_.end() || !is_there(peer->second)) names += (names.empty() ? "" : ", ") + name;
   }
-  if (!names.empty()) return "required subscribers are away: " + names;
+  if (!names.empty()) return std::string{"required "} + error_marks::kSubscribersAre + " away: " + names;
   const auto there = static_cast<std::size_t>(
       std::count_if(peers_.begin(), peers_.end(), [&](const auto& one) { return is_there(one.second); }));
   if (there >= quorum_) return {};
-  return std::to_string(there) + " subscribers are there, the quorum is " + std::to_string(quorum_);
+  return std::to_string(there) + " " + error_marks::kSubscribersAre + " there, the quorum is " +
+         std::to_string(quorum_);
 }
 
 bool AckServer::is_stuck() const {
