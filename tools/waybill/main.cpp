@@ -24,6 +24,7 @@
 #include "verb.hpp"
 #include "verbs/control.hpp"
 #include "verbs/subscriptions.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/options.hpp"
 #include "waybill/version.hpp"
 
@@ -259,8 +260,10 @@ int run_verb(const Verb& verb, std::vector<std::string> arguments) {
     const int status = made.action();
     finish_output();
     return status;
+  } catch (const detail::UnknownScheme& error) {
+    return fail(verb, session, kUsage, error.what(), guess_for_scheme(error.scheme()));
   } catch (const ConfigError& error) {
-    return fail(verb, session, kUsage, error.what(), guess_for_scheme(error.what()));
+    return fail(verb, session, kUsage, error.what());
   } catch (const StorageError& error) {
     return fail(verb, session, kFailed, error.what(), advice_for(error, session));
   } catch (const std::exception& error) {

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
 #include "waybill/routing.hpp"
@@ -111,8 +112,8 @@ class FactoryRegistry {
   [[nodiscard]] const Entry& entry_of(const Url& url) const {
     const auto found = entries_.find(url.scheme);
     if (found != entries_.end()) return found->second;
-    throw ConfigError("unknown " + kind_ + " scheme '" + url.scheme + "' in '" + redacted_with_unknown(url, {}) +
-                      "'; this build knows: " + schemes());
+    throw detail::UnknownScheme(url.scheme, "unknown " + kind_ + " scheme '" + url.scheme + "' in '" +
+                                                redacted_with_unknown(url, {}) + "'; this build knows: " + schemes());
   }
 
   std::string kind_;

@@ -13,6 +13,7 @@
 #include "service/address_check.hpp"
 #include "service/store_supervisor.hpp"
 #include "waybill/detail/threads.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 
 namespace waybill {
 
@@ -203,7 +204,7 @@ class RelayService::Impl {
       try {
         call(plan);
       } catch (const ConfigError& error) {
-        throw ConfigError(plan.prefix() + error.what());
+        std::rethrow_exception(detail::prefixed(plan.prefix(), error));
       }
     }
   }

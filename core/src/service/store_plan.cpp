@@ -10,6 +10,7 @@
 #include "service/scheme_traits.hpp"
 #include "service/subscription_service.hpp"
 #include "waybill/detail/route_state.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/sender.hpp"
@@ -282,7 +283,7 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
     try {
       choose_routes(plan);
     } catch (const ConfigError& error) {
-      throw ConfigError(plan.prefix() + error.what());
+      std::rethrow_exception(detail::prefixed(plan.prefix(), error));
     }
     find_destinations(plan, known);
     plans.push_back(std::move(plan));

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "relay/running.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 
 namespace waybill {
 
@@ -83,21 +84,21 @@ bool StoreSupervisor::try_to_open_and_serve(bool drain, bool is_first) {
   } catch (const ConfigError& error) {
     // Wrong settings end the whole service only at the first try. Later the other stores are at work, and an error such
     // as a port in use must not stop them.
-    return note_failure(error.what(), drain, is_first);
+    return note_failure(error.what(), drain, is_first ? detail::prefixed(plan_.prefix(), error) : nullptr);
   } catch (const std::exception& error) {
-    return note_failure(error.what(), drain, false);
+    return note_failure(error.what(), drain, nullptr);
   }
 }
 
-bool StoreSupervisor::note_failure(const std::string& why, bool drain, bool is_fatal) {
+bool StoreSupervisor::note_failure(const std::string& why, bool drain, const std::exception_ptr& fatal) {
   std::unique_lock lock(mutex_);
   const std::unique_ptr<StoreService> broken = std::move(service_);
   const bool is_new_error = std::exchange(last_open_error_, why) != why;
-  if (is_fatal) state_.error = std::make_exception_ptr(ConfigError(plan_.prefix() + why));
+  if (fatal) state_.error = fatal;
   if (drain) state_.report.summary.store_error = why;
   lock.unlock();
   plan_.served.telemetry->count("store_errors_total", {}, 1);
-  if (is_fatal || drain) return true;
+  if (fatal || drain) return true;
   if (is_new_error) plan_.log(LogLevel::error, why + "; it is tried again, the other stores go on");
   return false;
 }

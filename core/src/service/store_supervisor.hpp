@@ -44,7 +44,8 @@ class StoreSupervisor {
   /// These return false when the store is to be tried again.
   [[nodiscard]] bool try_to_open_and_serve(bool drain, bool is_first);
   [[nodiscard]] bool serve(bool drain);
-  [[nodiscard]] bool note_failure(const std::string& why, bool drain, bool is_fatal);
+  /// `fatal` is the error that ends the whole service, or null.
+  [[nodiscard]] bool note_failure(const std::string& why, bool drain, const std::exception_ptr& fatal);
   void enter_phase(Phase phase);
 
   const StorePlan& plan_;

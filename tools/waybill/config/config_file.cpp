@@ -28,6 +28,7 @@
 #include <nlohmann/json.hpp>
 
 #include "subscriptions/fields.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #endif
 
 namespace waybill::cli {
@@ -84,7 +85,7 @@ class ConfigFile {
   void at(const toml::node& node, const std::string& prefix, const std::function<void()>& read) const try {
     read();
   } catch (const ConfigError& error) {
-    fail(node, prefix + error.what());
+    std::rethrow_exception(detail::prefixed(place_of(node) + ": " + prefix, error));
   }
   [[noreturn]] void fail_unknown(const toml::node& node, const std::string& what, std::string_view name,
                                  const std::vector<std::string>& candidates) const;

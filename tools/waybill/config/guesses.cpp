@@ -181,10 +181,9 @@ std::string guess_for_argument(const std::string& word, const CLI::App& app) {
   return is_one_of(word, kStatusWords) && flag_of(app, "status") != nullptr ? with("--status", word) : "";
 }
 
-std::string guess_for_scheme(std::string_view message) {
-  if (!kGuesses || message.find("this build knows") == std::string_view::npos) return {};
-  const std::string_view quoted = message.substr(message.find('\'') + 1);
-  return find_guess(quoted.substr(0, quoted.find_first_of(":'")), kSchemeGuesses);
+std::string guess_for_scheme(std::string_view scheme) {
+  if constexpr (!kGuesses) return {};
+  return find_guess(scheme, kSchemeGuesses);
 }
 
 std::string guess_for_event(const std::string& number, IEventRepository& store, std::string_view verb) {

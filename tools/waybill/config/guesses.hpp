@@ -19,8 +19,8 @@ namespace waybill::cli {
 [[nodiscard]] std::string guess_for_key(std::string_view key);
 /// Takes an argument that lacks its flag.
 [[nodiscard]] std::string guess_for_argument(const std::string& word, const CLI::App& app);
-/// Takes a message which may refuse a URL for a scheme that other programs use.
-[[nodiscard]] std::string guess_for_scheme(std::string_view message);
+/// Takes a URL's scheme that this build does not know, but other programs may use.
+[[nodiscard]] std::string guess_for_scheme(std::string_view scheme);
 /// Takes what was given as an event's number, and may be an id or a status. `verb` is the one to be named with
 /// --status. Throws StorageError.
 [[nodiscard]] std::string guess_for_event(const std::string& number, IEventRepository& store, std::string_view verb);

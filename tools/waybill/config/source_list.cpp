@@ -7,6 +7,7 @@
 
 #include "waybill/backends/log.hpp"
 #include "waybill/detail/source_notes.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/redaction.hpp"
 
 namespace waybill::cli {
@@ -62,7 +63,8 @@ std::vector<ChosenSource> chosen_sources(const Session& store, std::span<const s
       all.push_back(std::move(chosen));
     } catch (const ConfigError& error) {
       if (urls.size() == 1) throw;
-      throw ConfigError(store.common.log_prefix + "source '" + redact_url(one.url) + "': " + error.what());
+      std::rethrow_exception(
+          detail::prefixed(store.common.log_prefix + "source '" + redact_url(one.url) + "': ", error));
     }
   }
   return all;

@@ -11,6 +11,7 @@
 
 #ifdef WAYBILL_WITH_SERVE
 #include "relay/relay_dashboard.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #endif
 
 namespace waybill::cli {
@@ -22,7 +23,7 @@ void check_each(std::span<const Session> stores, const std::function<void(const 
     try {
       check(store);
     } catch (const ConfigError& error) {
-      throw ConfigError(store.common.log_prefix + error.what());
+      std::rethrow_exception(detail::prefixed(store.common.log_prefix, error));
     }
   }
 }

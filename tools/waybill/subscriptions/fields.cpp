@@ -15,6 +15,7 @@
 #include "config/time_spellings.hpp"
 #include "waybill/delivery_policy.hpp"
 #include "waybill/detail/choice.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/url.hpp"
 
 namespace waybill::cli {
@@ -246,7 +247,7 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
     try {
       if (const auto given = fields.find(field.key); given != fields.end()) set_field(field, *given, subscription);
     } catch (const ConfigError& error) {
-      throw ConfigError(std::string{field.key} + ": " + error.what());
+      std::rethrow_exception(detail::prefixed(std::string{field.key} + ": ", error));
     }
   }
 }

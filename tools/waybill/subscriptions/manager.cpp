@@ -13,6 +13,7 @@
 #include "subscriptions/fields.hpp"
 #include "waybill/detail/addresses.hpp"
 #include "waybill/detail/route_commands.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/subscription_secrets.hpp"
 
 namespace waybill::cli {
@@ -79,7 +80,7 @@ void SubscriptionManager::require_allowed_destination(const std::string& to) con
     const AllowedDestinations own{{place_of_destination(to).to_string()}};
     check_confined(transports_, to, &own);
   } catch (const ConfigError& error) {
-    throw ConfigError(std::string{"to: no --allow-destination could allow it: "} + error.what());
+    std::rethrow_exception(detail::prefixed("to: no --allow-destination could allow it: ", error));
   }
 }
 

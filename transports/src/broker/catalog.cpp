@@ -3,6 +3,7 @@
 #include <string>
 
 #include "components.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/transports/broker.hpp"
 
 namespace waybill::brokers {
@@ -19,8 +20,9 @@ const Broker& broker_of(const Url& url) {
   if (const Broker* broker = find_broker(url.scheme)) return *broker;
   std::string known;
   for (const Broker* broker : builtin_brokers()) known.append(known.empty() ? "" : ", ").append(broker->scheme);
-  throw ConfigError("'" + redacted_with_unknown(url, {}) +
-                    "' names no broker; this build knows: " + (known.empty() ? "none" : known));
+  throw detail::UnknownScheme(url.scheme,
+                              "'" + redacted_with_unknown(url, {}) +
+                                  "' names no broker; this build knows: " + (known.empty() ? "none" : known));
 }
 
 }  // namespace waybill::brokers
