@@ -3,7 +3,7 @@ add_compile_options($<$<CXX_COMPILER_ID:Clang>:-Wexit-time-destructors>)
 
 waybill_library(core)
 waybill_sources_in(waybill_core src appender change_log delivery_policy endpoint error event event_no
-  event_repository janitor lifecycle limits long_texts memory_budget notes options origin owner product_layouts
+  event_repository janitor lifecycle limits long_texts memory_budget options origin owner product_layouts
   published quoting redaction retry_policy routing shared_library snowflake table_model text_file time url wait wording
   writer_findings)
 waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
@@ -42,7 +42,7 @@ endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures explain_event health holdups inspection
   verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner product_layouts redaction retry_policy stop_on_signals table_model text_file
   runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
-  /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /notes /error /lease change_log
+  /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /error /lease change_log
   compat/ connection_pool late_retention delivery_access handover age_limit)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)

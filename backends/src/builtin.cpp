@@ -33,7 +33,7 @@ void record_memory_rules(IEventRepository& store, const Url& url, OpenMode mode)
   if (!rules.contains("preset") && !rules.contains("drop_order")) return;
   // As on SQLite, such a URL asks for drops even after the store has got another preset.
   if (Options(url, kMemoryOptions).text("preset") == "device") rules.emplace("on_full", "drop_oldest");
-  if (mode == OpenMode::create || !store.note(notes::kRules)) change_rules(store, rules);
+  if (mode == OpenMode::create || !notes::kRules.exists(store)) change_rules(store, rules);
 }
 
 /// The named databases of one registry. They live as long as it does (and its copies). Thread-safe.

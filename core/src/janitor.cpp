@@ -97,7 +97,7 @@ RetentionCleanerReport Janitor::pass() {
       report.errors.push_back(error);
     }
   };
-  attempt([&] { ended_ = is_anothers(store_.note(note_).value_or("")); });
+  attempt([&] { ended_ = is_anothers(notes::kUpkeep.with_name(note_).read(store_)); });
   if (!report.errors.empty()) return report;
   // Purge first: events that are old enough for that need not be archived, and a full disk gets room.
   attempt([&] { remove(Removal::purge, report.purged); });
@@ -132,7 +132,7 @@ bool Janitor::hold_turn() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kLongestTurn);
   const Timestamp end = store_.now() + length;
   if (!turn_.empty() && std::chrono::abs(end - cleaner_lease_end(turn_)) < length / 4) return true;
-  const std::string seen = store_.note(note_).value_or("");
+  const std::string seen = notes::kUpkeep.with_name(note_).read(store_);
   std::string next = format_time(end) + " " + options_.owner;
   try {
     if (is_anothers(seen) || !store_.replace_note(note_, seen, next)) return false;
@@ -175,7 +175,7 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
   run_in_adaptive_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
     if (++steps == kGentleSteps)
-      pace = store_.note(notes::kSubscriptions).value_or("").empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
+      pace = notes::kSubscriptions.read(store_).empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
     const std::optional<Duration> age = age_now(removal);
     if (!age) return 0;
     const Timestamp still_before = std::min(before, store_.now() - *age);

@@ -41,7 +41,7 @@ TEST_CASE_METHOD(Engine, "updating a metadata entry fails with an error if other
     store->set_note("note", std::to_string(++rounds));
     text = "ours";
   };
-  CHECK_THROWS_WITH(edit_note(*store, "note", outrun), "others keep changing the note 'note'");
+  CHECK_THROWS_WITH(Note<std::string>{"note"}.edit(*store, outrun), "others keep changing the note 'note'");
 }
 
 /// Two relays with two routes each, which share the partitions evenly.

@@ -98,8 +98,7 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
 
 std::string record_restore(Statements& statements, Timestamp now, const std::string& taken, const std::string& more) {
   std::string words = "restored from " + (taken.empty() ? "a copy" : "the backup of " + taken) + more;
-  const std::string note = format_time(now) + ": " + words;
-  statements.set_note(notes::kRestored, note);
+  notes::kRestored.write(statements, format_time(now) + ": " + words);
   return words;
 }
 

@@ -3,8 +3,6 @@
 
 #include "common/counters.hpp"
 
-#include <array>
-
 namespace waybill::backends {
 namespace {
 
@@ -35,24 +33,24 @@ void set_counter_to_now(Statements& statements, std::string_view name) {
   statements.named("set_counter").add(counter_name(statements, name)).add_now().run();
 }
 
-std::optional<std::string> read_note(OpenStore& store, std::string_view name) {
-  return store.read("note", [&] { return store.rows().note(note_name(store.table(), name)); });
+std::optional<std::string> Table::note(std::string_view name) { return rows().note(note_name(*this, name)); }
+
+std::optional<std::string> OpenStore::note(std::string_view name) {
+  return read("note", [&] { return table().note(name); });
 }
 
-void write_note(OpenStore& store, std::string_view name, std::string_view value, NoteChange change) {
-  constexpr std::array<std::string_view, 3> kTexts{"set_note", "add_note", "forget_note"};
-  const std::string_view text = kTexts[static_cast<std::size_t>(change)];
-  store.write("set note", [&] { store.rows().named(text).add(note_name(store.table(), name), value).run(); });
+void OpenStore::change_note(std::string_view statement, std::string_view name, std::string_view value) {
+  write("set note", [&] { rows().named(statement).add(note_name(table(), name), value).run(); });
 }
 
-bool exchange_note(OpenStore& store, std::string_view name, std::string_view expected, std::string_view value) {
-  return store.write("set note", [&] {
-    const std::string kept = note_name(store.table(), name);
-    const auto is_expected = [&] { return store.rows().note(kept).value_or("") == expected; };
+bool OpenStore::replace_note(std::string_view name, std::string_view expected, std::string_view value) {
+  return write("set note", [&] {
+    const std::string kept = note_name(table(), name);
+    const auto is_expected = [&] { return rows().note(kept).value_or("") == expected; };
     if (!is_expected()) return false;
-    store.rows().add_note(kept, "");  // On a server this locks the note, even a new one.
+    rows().add_note(kept, "");  // On a server this locks the note, even a new one.
     if (!is_expected()) return false;
-    store.rows().set_note(kept, value);
+    rows().set_note(kept, value);
     return true;
   });
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Reads and writes a store's counters (such as the number of purged events) and its metadata entries, which the code
-// calls notes. Each event table has its own set of both, told apart by a suffix in their names.
+// Reads and writes a store's counters (such as the number of purged events), and names its metadata entries, which the
+// code calls notes. Each event table has its own set of both, told apart by a suffix in their names.
 
 #include "common/open_store.hpp"
 
@@ -24,17 +24,5 @@ void set_counter_to_now(Statements& statements, std::string_view name);
 [[nodiscard]] std::string note_name(Table& table, std::string_view name);
 /// Returns the same for the table whose Traits::name is `of`.
 [[nodiscard]] std::string note_name(const Statements& statements, const std::string& of, std::string_view name);
-
-enum class NoteChange {
-  set,
-  add,     ///< Writes the note only if it does not exist.
-  forget,  ///< Deletes the note if it still has the value. Only SQLite supports it.
-};
-/// These three functions open their own transactions.
-[[nodiscard]] std::optional<std::string> read_note(OpenStore& store, std::string_view name);
-void write_note(OpenStore& store, std::string_view name, std::string_view value, NoteChange change = NoteChange::set);
-/// Implements IEventQueries::replace_note().
-[[nodiscard]] bool exchange_note(OpenStore& store, std::string_view name, std::string_view expected,
-                                 std::string_view value);
 
 }  // namespace waybill::backends

@@ -57,6 +57,14 @@ class OpenStore {
     return result_of(work, [&](const Task& task) { run_write(doing, task); });
   }
 
+  /// These work on the notes of table() as those of IEventQueries do, and open their own transactions.
+  [[nodiscard]] std::optional<std::string> note(std::string_view name);
+  void set_note(std::string_view name, std::string_view value) { change_note("set_note", name, value); }
+  void add_note(std::string_view name, std::string_view value) { change_note("add_note", name, value); }
+  [[nodiscard]] bool replace_note(std::string_view name, std::string_view expected, std::string_view value);
+  /// Deletes the note if it still has the value. Only SQLite supports it.
+  void forget_note(std::string_view name, std::string_view value) { change_note("forget_note", name, value); }
+
  protected:
   /// Passes `work` to `run` as a Task, and returns the result of its last call.
   template <class Work, class Run>
@@ -71,6 +79,7 @@ class OpenStore {
   }
 
  private:
+  void change_note(std::string_view statement, std::string_view name, std::string_view value);
   virtual void run_guarded(const char* doing, const Task& task) = 0;
   virtual void run_read(const char* doing, const Task& task) = 0;
   virtual void run_write(const char* doing, const Task& task) = 0;

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "common/counters.hpp"
 #include "common/event_row.hpp"
 #include "waybill/detail/notes.hpp"
 
@@ -14,16 +13,14 @@ namespace waybill::backends {
 void mark_replayed(OpenStore& store) {
   // The replay works without the note.
   tolerating({ErrorCode::full, ErrorCode::denied}, [&] {
-    if (!read_note(store, notes::kReplayed)) write_note(store, notes::kReplayed, "yes");
+    if (!notes::kReplayed.exists(store)) notes::kReplayed.write(store, "yes");
   });
 }
 
-Position last_gone(Statements& statements) {
-  return parse_position(statements.note(notes::kGone).value_or("")).value_or(Position{});
-}
+Position last_gone(Statements& statements) { return notes::kGone.read(statements).value_or(Position{}); }
 
 std::optional<Timestamp> last_position_time(Statements& statements) {
-  if (!statements.texts().is_outbox() || !statements.note(notes::kReplayed)) return std::nullopt;
+  if (!statements.texts().is_outbox() || !notes::kReplayed.exists(statements)) return std::nullopt;
   const Timestamp gone = last_gone(statements).time;
   return std::max(first_time(statements.named("last_published")).value_or(Timestamp{}), gone);
 }

@@ -10,7 +10,6 @@
 #include "common/positions.hpp"
 #include "common/requests.hpp"
 #include "waybill/byte_budget.hpp"
-#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -179,21 +179,19 @@ class SqlRepository final : public IEventRepository,
     const auto reached = store_.read("read waits", [&] { return last_position_time(store_.rows()); });
     return ClockWatch::count_ahead(*waits_, is_ahead(reached, now()));
   }
-  std::optional<std::string> note(std::string_view name) override { return read_note(store_, name); }
-  void set_note(std::string_view name, std::string_view value) override { write_note(store_, name, value); }
+  std::optional<std::string> note(std::string_view name) override { return store_.note(name); }
+  void set_note(std::string_view name, std::string_view value) override { store_.set_note(name, value); }
   bool replace_note(std::string_view name, std::string_view expected, std::string_view value) override {
     // With an unknown zone nobody could open the store, not even to correct the rule.
-    if (name == notes::kRules) (void)TimeZone::named(StoreRules::from_note(value).value("time_zone"));
-    return exchange_note(store_, name, expected, value);
+    if (name == notes::kRules) (void)TimeZone::named(notes::kRules.parse(value).value("time_zone"));
+    return store_.replace_note(name, expected, value);
   }
   [[nodiscard]] StoreTraits store_traits() const override {
     StoreTraits traits = store_.traits();
     traits.may_have_local_times = may_have_local_times_;
     return traits;
   }
-  void add_note(std::string_view name, std::string_view value) override {
-    write_note(store_, name, value, NoteChange::add);
-  }
+  void add_note(std::string_view name, std::string_view value) override { store_.add_note(name, value); }
 
   std::size_t requeue(const EventFilter& filter, std::size_t limit) override {
     return change(narrowed(filter, transition(Command::requeue).from), Change::requeue, {}, limit);
@@ -240,8 +238,7 @@ class SqlRepository final : public IEventRepository,
     rollup_has_more_ = result.more;
     if (is_throttled && !result.more) {
       const Timestamp time = now();
-      const std::string blocks = note(notes::kCountBlocks).value_or("");
-      rollup_throttle_.begin(time, rows_of_each_rollup(blocks, time), std::chrono::hours{1});
+      rollup_throttle_.begin(time, rows_of_each_rollup(notes::kCountBlocks.read(*this), time), std::chrono::hours{1});
     }
     return result;
   }

@@ -50,6 +50,8 @@ class Table {
   Table& operator=(const Table&) = delete;
 
   [[nodiscard]] const Traits& traits() const noexcept { return traits_; }
+  /// Reads a note of this table, without a transaction of its own.
+  [[nodiscard]] std::optional<std::string> note(std::string_view name);
   /// Adds an event's id to a statement of view() or upkeep(), signed or unsigned like the table's key.
   Statement& add_key(Statement& statement, std::int64_t id) const {
     return traits_.signed_ids ? statement.add(id) : statement.add_id(id);

@@ -40,8 +40,8 @@ Finding order_finding(Statements& statements) {
   if (found == indexes.end() || found->second.find("publish_status") != std::string::npos)
     return {Level::ok, "order-index", found == indexes.end() ? "see indexes" : "there", {}};
   const auto theirs = applications_table(statements, backends::kOutboxName);
-  const auto rules = backends::if_visible([&] { return statements.note(notes::kRules); });
-  const bool keeps_order = StoreRules::from_note(rules.value_or("")).value("order") == "aggregate";
+  const auto rules = backends::if_visible([&] { return notes::kRules.read(statements); });
+  const bool keeps_order = rules.value("order") == "aggregate";
   return {theirs && !keeps_order ? Level::ok : Level::warning, "order-index",
           "idx_aggregate has no publish_status: a relay that keeps order reads all finished events of an aggregate for "
           "each new one",

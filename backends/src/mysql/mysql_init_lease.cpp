@@ -59,9 +59,9 @@ void InitLease::acquire() {
 
 bool InitLease::compare_and_swap(const std::string& value) try {
   remote::Transaction transaction(connection_);
-  connection_.statements().add_note(notes::kInitLease, "");  // This locks the note, even a new one.
+  notes::kInitLease.add(connection_.statements(), "");  // This locks the note, even a new one.
   if (read() != last_seen_value_) return false;
-  connection_.statements().set_note(notes::kInitLease, value);
+  notes::kInitLease.write(connection_.statements(), value);
   transaction.commit_or_fail();
   last_seen_value_ = value;
   return true;
@@ -70,6 +70,6 @@ bool InitLease::compare_and_swap(const std::string& value) try {
   return false;
 }
 
-std::string InitLease::read() { return connection_.statements().note(notes::kInitLease).value_or(""); }
+std::string InitLease::read() { return notes::kInitLease.read(connection_.statements()); }
 
 }  // namespace waybill::mysql

@@ -176,9 +176,9 @@ void run_migrations(Connection& connection, const MysqlOptions& options, std::si
 bool wants_full_indexes(Statements& statements, const MysqlOptions& options) {
   if (!options.full_indexes || std::count(options.named.begin(), options.named.end(), "indexes") != 0)
     return options.full_indexes;
-  const auto note =
-      backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return statements.note(notes::kRules); });
-  return StoreRules::from_note(note.value_or("")).value("indexes") != "lean";
+  const StoreRules rules =
+      backends::tolerating({ErrorCode::schema, ErrorCode::denied}, [&] { return notes::kRules.read(statements); });
+  return rules.value("indexes") != "lean";
 }
 
 /// Returns whether the store has got its first time zone.

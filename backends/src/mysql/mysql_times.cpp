@@ -83,13 +83,13 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   }
   const bool has_marks = has_table(statements, "waybill_subscription_mark");
   Transaction transaction(connection);
-  statements.add_note(notes::kTimeZone, "");  // The INSERT locks the note, even a new one.
+  notes::kTimeZone.add(statements, "");  // The INSERT locks the note, even a new one.
   if (noted_zone(statements) != noted) return false;
   for (const auto& [table, list] : assignments)
     statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
   // Otherwise subscriptions would take each event whose create_time now reads differently for a new one.
   if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
-  statements.set_note(notes::kTimeZone, to.name());
+  notes::kTimeZone.write(statements, to.name());
   transaction.commit_or_fail();
   return true;
 }

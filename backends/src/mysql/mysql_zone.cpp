@@ -75,7 +75,7 @@ void require_utc_defaults(Statements& statements) {
 std::optional<std::string> noted_zone(Statements& statements) {
   constexpr unsigned kNoDatabaseChosen = 1046;
   try {
-    return statements.note(notes::kTimeZone).value_or("");
+    return notes::kTimeZone.read(statements);
   } catch (const ServerError& error) {
     if (error.number() == kNoSuchTable || error.number() == kNoDatabaseChosen) return "";
     if (error.code() != ErrorCode::denied) throw;

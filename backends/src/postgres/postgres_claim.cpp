@@ -67,7 +67,8 @@ DirectResult run_direct_claim(Store& store, std::span<const Settlement> settleme
     requests.push_back(&settle.request());
   }
   claim.add(request.limit, std::min<std::uint64_t>(ByteBudget(request.max_bytes).left(), INT64_MAX), request.owner);
-  claim.add(request.lease.count(), request.ordering != Ordering::none, notes::kReplayed, notes::kSubscriptions);
+  claim.add(request.lease.count(), request.ordering != Ordering::none, notes::kReplayed.name,
+            notes::kSubscriptions.name);
   requests.push_back(&claim.request());
   Connection& connection = store.connection();
   connection.pipeline().require_alive();

@@ -18,8 +18,8 @@ struct RightsOfRelay {
 };
 
 bool purges_by_rule(backends::Table& table) {
-  const auto note = backends::if_visible([&] { return table.rows().note(note_name(table, notes::kRules)); });
-  return parse_duration(StoreRules::from_note(note.value_or("")).value("purge-after")).has_value();
+  const StoreRules rules = backends::if_visible([&] { return notes::kRules.read(table); });
+  return parse_duration(rules.value("purge-after")).has_value();
 }
 
 // The owner of an existing table may well withhold what delivery does not need.

@@ -8,7 +8,6 @@
 #include <thread>
 #include <utility>
 
-#include "common/counters.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
 #include "sqlite/recovery/sqlite_losses.hpp"
 #include "sqlite/recovery/sqlite_recovery.hpp"
@@ -134,9 +133,8 @@ Store::Store(const SqliteOptions& options)
   };
   open_with_values();
   const bool writes = options_.mode != OpenMode::read_only;
-  if (recovers() && !copy.all().empty() &&
-      !guarded("note", [&] { return rows().note(note_name(table(), notes::kRules)); }))
-    write_note(*this, notes::kRules, copy.to_note(), backends::NoteChange::add);  // A recovery has lost the note.
+  if (recovers() && !copy.all().empty() && !guarded("note", [&] { return notes::kRules.exists(table()); }))
+    notes::kRules.add(*this, copy);  // A recovery has lost the note.
   // The rules that `init` records must outlast a power cut, whatever is asked for events.
   const bool syncs_rules = options_.mode == OpenMode::create && options_.durability != Durability::full;
   if (syncs_rules) guarded("rules", [&] { connection().set_durability(Durability::full); });
@@ -158,7 +156,7 @@ void Store::apply_values() {
 
 void Store::follow_rules() {
   if ((options_.max_events == 0 && options_.max_bytes == 0) || work_nesting_depth_ != 0) return;
-  std::optional<std::string> note = guarded("note", [&] { return rows().note(note_name(table(), notes::kRules)); });
+  std::optional<std::string> note = guarded("note", [&] { return table().note(notes::kRules); });
   if (note == rules_note_) return;
   rules_note_ = std::move(note);
   const RuleValues ruled = option_rules(requested_options_).values_by(rules_in(rules_note_, requested_options_));
@@ -207,7 +205,7 @@ bool Store::open_once(bool damage_seen) {
   reserve().tend();
   if (!recovery.fresh) return false;
   has_appended_ = false;
-  if (!recovery.set_aside.empty()) write_note(*this, notes::kQuarantined, recovery.set_aside);
+  if (!recovery.set_aside.empty()) notes::kQuarantined.write(*this, recovery.set_aside);
   if (options_.log)
     options_.log(LogLevel::error,
                  "'" + options_.path + "' was " +

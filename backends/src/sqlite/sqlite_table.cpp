@@ -62,7 +62,7 @@ void add_byte_functions(sqlite3* db) {
 std::optional<Salvages> salvages_of(Statements& file) {
   const std::int64_t time = counter(file, backends::kLastSalvageCounter);
   if (time == 0) return std::nullopt;
-  const std::string note = file.note(notes::kSalvaged).value_or("");
+  const std::string note = notes::kSalvaged.read(file);
   return Salvages{static_cast<std::uint64_t>(counter(file, backends::kSalvageLostCounter)), Timestamp{Duration{time}},
                   std::string(backends::split_time_and_text(note).second)};
 }

@@ -225,9 +225,9 @@ TestRelay::Backing SqliteTestRelay::mirror_of(sqlite3* connection, const TestRel
   if (schema_version(statements) == 0) statements.driver().execute(sqlite_schema_sql({}), "create the tables");
   require_current(statements, "this database");
   if (const RuleValues changes = rules_of(options); !changes.empty()) {
-    StoreRules rules = StoreRules::from_note(statements.note(notes::kRules).value_or(""));
+    StoreRules rules = notes::kRules.read(statements);
     rules.change(changes, {.since = options.start}, {.file = "main", .default_attempts = {NewEvent{}.max_retry_count}});
-    statements.set_note(notes::kRules, rules.to_note());
+    notes::kRules.write(statements, rules);
   }
   const auto mirror = std::make_shared<OutboxMirror>(connection, copy);
   mirror->sync();

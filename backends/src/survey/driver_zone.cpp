@@ -17,7 +17,7 @@
 namespace waybill::survey {
 namespace {
 
-static_assert(notes::kTimeZone == "time zone" && notes::kRoutes == "routes");
+static_assert(notes::kTimeZone.name == "time zone" && notes::kRoutes == "routes");
 constexpr std::array<std::string_view, 3> kSignsOfUse{
     "SELECT 1 FROM waybill_note WHERE name IN ('time zone', 'routes') LIMIT 1",
     "SELECT 1 FROM biz_outbox_event LIMIT 1", "SELECT 1 FROM biz_message_event LIMIT 1"};

@@ -34,7 +34,7 @@ bool sees_table(Statements& statements, const std::string& name) {
 
 FoundOutbox own_outbox(Statements& statements) {
   const auto is_applications = [&] {
-    return backends::schema_version(statements) == 0 || statements.note(notes::kApplicationsOutbox).has_value();
+    return backends::schema_version(statements) == 0 || notes::kApplicationsOutbox.exists(statements);
   };
   const bool is_there = sees_table(statements, kOwnOutbox);
   return {.is_there = is_there,

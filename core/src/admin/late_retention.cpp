@@ -16,6 +16,8 @@
 namespace waybill::admin {
 namespace {
 
+constexpr auto kFailedPassNote = json_note(notes::kFailedPass);
+
 /// A pass's error is reported for this long. An older one has most likely been fixed, and its process may have other
 /// flags by now.
 constexpr Duration kPassErrorLifetime = std::chrono::hours{24};
@@ -44,7 +46,7 @@ void note_failed_pass(IEventRepository& store, const Retention& retention, std::
   const Timestamp now = store.now();
   const std::string text = utf8::for_message(error, kLongestPassError);
   const auto age = [](std::optional<Duration> one) { return one ? format_duration(*one) : std::string{}; };
-  edit_json_note(store, notes::kFailedPass, [&](nlohmann::json& failure) {
+  kFailedPassNote.edit(store, [&](nlohmann::json& failure) {
     if (text_at(failure, "error") == text && has_failed_within(failure, kRenewPassErrorEvery, now)) return;
     failure = json_object({{"time", now},
                            {"error", text},
@@ -58,7 +60,7 @@ void note_failed_pass(IEventRepository& store, const Retention& retention, std::
 std::optional<Problem> find_late_retention(IEventRepository& store, const StoreRules& rules, Timestamp now) {
   auto* const rows = dynamic_cast<detail::IOverdueRows*>(store.care());
   if (rows == nullptr) return std::nullopt;
-  nlohmann::json failure = read_json_note(store, notes::kFailedPass);
+  nlohmann::json failure = kFailedPassNote.read(store);
   const bool has_failed = has_failed_within(failure, kPassErrorLifetime, now);
   if (!has_failed) failure = nullptr;
   // A process may have its ages only as flags. The store learns of those only from the record of a failed pass.

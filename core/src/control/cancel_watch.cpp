@@ -24,7 +24,7 @@ bool does_write_once_relay_hold_lease(IEventRepository& store) try {
   if (table == nullptr) return false;
   for (const std::string& note : table->note_names(notes::kPartitions))
     for (const PartitionLease::Holder& one :
-         PartitionLease::holders(store, note.substr(notes::kPartitions.size()), 0)) {
+         PartitionLease::holders(store, note.substr(notes::kPartitions.name.size()), 0)) {
       if (!one.lease.holds_at(store.now())) continue;
       const auto is_harmless = [&](const ListedRelay& relay) {
         return relay.partition_owner == one.owner && (!relay.write_once || relay.is_dead);

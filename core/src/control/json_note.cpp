@@ -5,32 +5,19 @@
 
 #include <nlohmann/json.hpp>
 
-#include "waybill/detail/notes.hpp"
-
 namespace waybill {
-namespace {
 
-nlohmann::json parse_note(std::string_view text) {
+nlohmann::json parse_json_note(std::string_view text) {
   nlohmann::json value = nlohmann::json::parse(text, nullptr, false);
   if (!value.is_structured()) value = nullptr;
   return value;
 }
 
-}  // namespace
+std::string json_note_text(const nlohmann::json& value) {
+  return value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
 
 nlohmann::json json_object(detail::Members<nlohmann::json> members) { return detail::object_of(members); }
-
-nlohmann::json read_json_note(IEventQueries& store, std::string_view name) {
-  return parse_note(store.note(name).value_or(""));
-}
-
-void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit) {
-  edit_note(store, name, [&](std::string& text) {
-    nlohmann::json value = parse_note(text);
-    edit(value);
-    if (!value.is_null()) text = value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-  });
-}
 
 const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key) {
   static const auto& none = *new nlohmann::json;

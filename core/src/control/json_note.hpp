@@ -3,14 +3,13 @@
 // Waybill may have written an entry, so a member that is missing or has another type reads as empty, and never throws.
 
 #include <cstdint>
-#include <functional>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "waybill/detail/json_members.hpp"
-#include "waybill/event_repository.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill {
 
@@ -18,10 +17,13 @@ using detail::push_object;
 using detail::set_members;
 
 [[nodiscard]] nlohmann::json json_object(detail::Members<nlohmann::json> members);
-/// Returns null when the note does not exist.
-[[nodiscard]] nlohmann::json read_json_note(IEventQueries& store, std::string_view name);
-/// Works as edit_note(), and writes nothing if `edit` leaves null.
-void edit_json_note(IEventQueries& store, std::string_view name, const std::function<void(nlohmann::json&)>& edit);
+[[nodiscard]] nlohmann::json parse_json_note(std::string_view text);
+[[nodiscard]] std::string json_note_text(const nlohmann::json& value);
+/// The note reads as null if it is missing or damaged. An edit that leaves it null should return false.
+template <class Name>
+[[nodiscard]] constexpr Note<nlohmann::json, Name> json_note(Name name) {
+  return {std::move(name), parse_json_note, json_note_text};
+}
 
 /// Returns null when the member does not exist.
 [[nodiscard]] const nlohmann::json& member_at(const nlohmann::json& object, std::string_view key);

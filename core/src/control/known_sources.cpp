@@ -7,12 +7,15 @@
 #include <nlohmann/json.hpp>
 
 #include "control/json_note.hpp"
-#include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
 #include "waybill/detail/wording.hpp"
 
 namespace waybill {
 namespace {
+
+/// JSON with each source that has read for the store, and the TIME at which it stopped, by relays. Lost: a source that
+/// nobody reads goes unnoticed until it has run again.
+constexpr auto kSourcesNote = json_note("sources");
 
 SourceState& state_named(std::vector<SourceState>& states, const std::string& name) {
   auto at = std::find_if(states.begin(), states.end(), [&](const SourceState& one) { return one.name >= name; });
@@ -64,12 +67,13 @@ std::string status_text(const SourceState& source, Timestamp now) {
 // A source that has never connected is left out, so that a mistyped URL leaves nothing to clean up.
 void remember_sources(IEventRepository& store, std::span<const SourceStatus> sources, bool have_stopped) try {
   const Timestamp now = store.now();
-  edit_json_note(store, notes::kSources, [&](nlohmann::json& note) {
+  kSourcesNote.edit(store, [&](nlohmann::json& note) {
     for (const SourceStatus& source : sources) {
       const bool was_reading = note.contains(source.name) && !time_at(member_at(note, source.name), "stopped");
       if (source.trouble.empty() || was_reading)
         object_at(note, source.name) = json_object({{"stopped", now, have_stopped}});
     }
+    return !note.is_null();
   });
 } catch (const StorageError& error) {
   if (error.code() != ErrorCode::denied) throw;
@@ -83,7 +87,7 @@ std::vector<SourceState> read_sources(IEventRepository& store, std::span<const L
   const bool are_relays_listed = !store.store_traits().spares_flash;
   if (are_relays_listed)
     for (const std::string& name : expected) state_named(states, name);
-  if (const nlohmann::json note = read_json_note(store, notes::kSources); note.is_object())
+  if (const nlohmann::json note = kSourcesNote.read(store); note.is_object())
     for (const auto& [name, entry] : note.items())
       if (const auto stopped = time_at(entry, "stopped"); stopped || are_relays_listed)
         state_named(states, name).since = stopped;
@@ -109,8 +113,10 @@ std::vector<SourceState> read_sources(IEventRepository& store, std::span<const s
 
 bool forget_source(IEventRepository& store, const std::string& name) {
   bool was_known = false;
-  edit_json_note(store, notes::kSources,
-                 [&](nlohmann::json& note) { was_known = note.is_object() && note.erase(name) > 0; });
+  kSourcesNote.edit(store, [&](nlohmann::json& note) {
+    was_known = note.is_object() && note.erase(name) > 0;
+    return !note.is_null();
+  });
   return was_known;
 }
 

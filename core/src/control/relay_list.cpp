@@ -21,13 +21,14 @@
 #include "control/relay_registration.hpp"
 #include "utf8.hpp"
 #include "waybill/detail/hash.hpp"
-#include "waybill/detail/notes.hpp"
 #include "waybill/routing.hpp"
 #include "waybill/version.hpp"
 
 namespace waybill {
 namespace {
 
+/// JSON with the running relays, which each renew their entry. Write-once relays find conflicting relays there.
+constexpr auto kRelaysNote = json_note("relays");
 constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kRenewEvery;
 constexpr std::size_t kMostLeasesCounted = 10000;
 
@@ -298,8 +299,7 @@ std::vector<ListedRelay> listed_relays(IEventRepository& store) {
   const std::string file = store.store_traits().file;
   std::vector<ListedRelay> relays;
   const Timestamp now = store.now();
-  for (const nlohmann::json& entry : read_json_note(store, notes::kRelays))
-    relays.push_back(parse_relay_entry(entry, file, now));
+  for (const nlohmann::json& entry : kRelaysNote.read(store)) relays.push_back(parse_relay_entry(entry, file, now));
   return relays;
 }
 
@@ -399,7 +399,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   nlohmann::json own = relay_entry(relay_);
   if (must_renew()) set_members(own, {{"renewed", now}, {"pid_space", process_id_namespace()}});
   bool was_listed = false;
-  edit_json_note(store, notes::kRelays, [&](nlohmann::json& entries) {
+  kRelaysNote.edit(store, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
     was_listed = false;
     other_relays_.clear();
@@ -422,7 +422,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
 void RelayRegistration::leave(IEventRepository& store) const {
   lock_served_routes(F_UNLCK);
   if (!relay_.running) return;
-  edit_json_note(store, notes::kRelays, [this](nlohmann::json& entries) {
+  kRelaysNote.edit(store, [this](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
     for (const nlohmann::json& entry : entries)
       if (count_at(entry, "id") != relay_.id) kept.push_back(entry);

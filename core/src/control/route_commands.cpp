@@ -18,13 +18,15 @@
 #include "control/command_follower.hpp"
 #include "control/json_note.hpp"
 #include "subscriptions/transaction.hpp"
-#include "waybill/detail/notes.hpp"
 #include "waybill/health.hpp"
 #include "waybill/quoting.hpp"
 #include "waybill/redaction.hpp"
 
 namespace waybill {
 namespace {
+
+/// JSON, by `pause` and `resume`. Lost: paused routes deliver.
+constexpr auto kCommandsNote = json_note("orders");
 
 /// A relay uses the commands that it has read for this long, before it reads them again.
 constexpr std::chrono::milliseconds kCommandsCacheTime{200};
@@ -62,7 +64,7 @@ std::vector<RouteState> known_routes(IEventQueries& store, const DestinationComm
   std::vector<RouteState> known = saved_routes(store).value_or(std::vector<RouteState>{});
   for (RouteState& route : states_of(command.new_routes)) add_route(std::move(route), known);
   // A pause outlives its route, and an operator must still be able to lift it.
-  const nlohmann::json commands = read_json_note(store, notes::kCommands);
+  const nlohmann::json commands = kCommandsNote.read(store);
   for (const auto& entry : commands.items())
     if (parse_pause(entry.value())) add_route({RoutePattern::parse(entry.key()), entry.key()}, known);
   return known;
@@ -145,7 +147,7 @@ void write_command_to_entry(const DestinationCommand& command, Timestamp now, co
 /// writer warns of it.
 nlohmann::json commands_if_readable(IEventQueries& store) {
   try {
-    return read_json_note(store, notes::kCommands);
+    return kCommandsNote.read(store);
   } catch (const StorageError& error) {
     if (waiting_helps(error.code())) throw;
   } catch (const std::exception&) {
@@ -195,9 +197,10 @@ CommandResult apply_command(IEventRepository& store, const DestinationCommand& c
   const bool has_routes = !result.destinations.front().pattern.empty();  // Routes come first.
   const Timestamp now = store.now();
   if (has_routes)
-    edit_json_note(store, notes::kCommands, [&](nlohmann::json& commands) {
+    kCommandsNote.edit(store, [&](nlohmann::json& commands) {
       for (CommandedDestination& one : result.destinations)
         if (!one.pattern.empty()) write_command_to_entry(command, now, routes, commands, one);
+      return !commands.is_null();
     });
   for (CommandedDestination& one : result.destinations) {
     if constexpr (kWithSubscriptions) {
@@ -228,7 +231,7 @@ Pause pause_of(const Outage& outage) {
 }
 
 void add_pauses(IEventQueries& store, std::vector<RouteState>& routes) {
-  const nlohmann::json commands = read_json_note(store, notes::kCommands);
+  const nlohmann::json commands = kCommandsNote.read(store);
   const std::vector<Outage> outages = paused_destinations(store);
   for (RouteState& route : routes) {
     route.paused = pause_of_route(commands, route);

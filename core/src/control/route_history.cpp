@@ -15,7 +15,6 @@
 #include <utility>
 
 #include "control/json_note.hpp"
-#include "waybill/detail/notes.hpp"
 
 namespace waybill {
 namespace {
@@ -27,8 +26,8 @@ std::uint64_t sheet_count_of(const HistoryScale& scale) {
   return (scale.steps + kStepsPerSheet - 1) / kStepsPerSheet + 1;
 }
 
-std::string sheet_name(const HistoryScale& scale, std::uint64_t sheet) {
-  return notes::named(scale.note, std::to_string(sheet % sheet_count_of(scale)));
+auto sheet_note(const HistoryScale& scale, std::uint64_t sheet) {
+  return json_note(scale.note) + std::to_string(sheet % sheet_count_of(scale));
 }
 
 std::uint64_t step_at(Timestamp time, const HistoryScale& scale) {
@@ -76,7 +75,7 @@ void add_to_sheet(std::uint64_t step, const RouteSamples& samples, nlohmann::jso
 std::map<std::uint64_t, RouteSamples> read_stored_steps(IEventQueries& store, const HistoryScale& scale) {
   std::map<std::uint64_t, RouteSamples> steps;
   for (std::uint64_t number = 0; number < sheet_count_of(scale); ++number) {
-    const nlohmann::json sheet = read_json_note(store, sheet_name(scale, number));
+    const nlohmann::json sheet = sheet_note(scale, number).read(store);
     for (std::uint64_t place = 0; place < kStepsPerSheet; ++place)
       for (const auto& route : member_at(sheet, std::to_string(place)).items())
         steps[count_at(sheet, "sheet") * kStepsPerSheet + place][route.key()] = parse_route_sample(route.value());
@@ -116,8 +115,7 @@ void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& sam
   if (samples.empty()) return;
   for (const HistoryScale& scale : {kByMinute, kByHour}) {
     const std::uint64_t step = step_at(now, scale);
-    edit_json_note(store, sheet_name(scale, step / kStepsPerSheet),
-                   [&](nlohmann::json& sheet) { add_to_sheet(step, samples, sheet); });
+    sheet_note(scale, step / kStepsPerSheet).edit(store, [&](auto& sheet) { add_to_sheet(step, samples, sheet); });
   }
 }
 

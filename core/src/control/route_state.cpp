@@ -17,6 +17,8 @@
 namespace waybill {
 namespace {
 
+constexpr auto kRoutesNote = json_note(notes::kRoutes);
+
 std::optional<unsigned> parse_success_percent(const nlohmann::json& entry) {
   if (!entry.contains("success_percent")) return std::nullopt;
   return static_cast<unsigned>(count_at(entry, "success_percent"));
@@ -169,7 +171,7 @@ void add_route(RouteState route, std::vector<RouteState>& routes) {
 }
 
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
-  edit_json_note(store, notes::kRoutes, [&](nlohmann::json& entries) {
+  kRoutesNote.edit(store, [&](nlohmann::json& entries) {
     // The list is read after the note, so it has every relay that has written into the note.
     const std::vector<std::uint64_t> others = writer.others();
     nlohmann::json list = nlohmann::json::array();
@@ -185,7 +187,7 @@ void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, co
 }
 
 std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store) {
-  const nlohmann::json entries = read_json_note(store, notes::kRoutes);
+  const nlohmann::json entries = kRoutesNote.read(store);
   if (!entries.is_array()) return std::nullopt;
   std::vector<RouteState> routes;
   for (const nlohmann::json& entry : entries)

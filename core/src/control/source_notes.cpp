@@ -12,9 +12,10 @@
 namespace waybill {
 namespace {
 
-std::string source_position_entry_name(const std::string& source) {
-  return fitted(notes::named(notes::kSourcePlace, source));
-}
+/// JSON with what brokers have discarded unread, by readers.
+constexpr auto kSourceLossesNote = json_note("waybill.source_losses");
+
+auto place_note(const std::string& source) { return json_note(fitted(notes::named(notes::kSourcePlace, source))); }
 
 }  // namespace
 
@@ -29,21 +30,20 @@ std::string source_name(const Url& url) {
 }
 
 SourcePlace read_source_place(IEventQueries& store, const std::string& source) {
-  const nlohmann::json note = read_json_note(store, source_position_entry_name(source));
+  const nlohmann::json note = place_note(source).read(store);
   return {text_at(note, "checkpoint"), static_cast<std::size_t>(count_at(note, "wanted_bytes"))};
 }
 
 void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place) {
-  const nlohmann::json note = json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}});
-  store.set_note(source_position_entry_name(source),
-                 note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  place_note(source).write(store,
+                           json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}}));
 }
 
 void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,
                  const std::string& reason) {
   const std::string now = format_time(store.now());
   const std::string counter = messages ? "messages" : "uncounted";
-  edit_json_note(store, notes::kSourceLosses, [&](nlohmann::json& note) {
+  kSourceLossesNote.edit(store, [&](nlohmann::json& note) {
     nlohmann::json& entry = object_at(note, source);
     const std::uint64_t sum = count_at(entry, counter) + messages.value_or(1);
     entry[counter] = sum;
@@ -56,7 +56,7 @@ std::vector<SourceLosses> read_losses(IEventQueries& store) {
   std::vector<SourceLosses> all;
   nlohmann::json note;
   try {
-    note = read_json_note(store, notes::kSourceLosses);
+    note = kSourceLossesNote.read(store);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::denied) throw;
   }

@@ -186,7 +186,7 @@ std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& req
 std::optional<Timestamp> purged_until(IEventRepository& store) {
   detail::IEventWalk* table = event_walk_of(store);
   const std::optional<Timestamp> archived = table != nullptr ? table->oldest_archived() : std::nullopt;
-  const std::optional<Position> gone = parse_position(store.note(notes::kGone).value_or(""));
+  const std::optional<Position> gone = notes::kGone.read(store);
   if (!gone) return archived;
   return std::min(gone->time, archived.value_or(gone->time));
 }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <exception>
 #include <tuple>
+#include <utility>
 
 #include "codec/json_object.hpp"
 #include "utf8.hpp"
@@ -105,6 +106,10 @@ StoredOutages parse_outages(std::string_view text) {
   return outages;
 }
 
+/// JSON, by relays with `pause_after` or `on-failing=wait`. Lost: outages are timed from the start again, and a pending
+/// `paused` or `resumed` event is never appended.
+constexpr Note<StoredOutages> kOutagesNote{"outages", parse_outages, outages_text};
+
 /// The numbers of both events of an outage begin with this text.
 std::string outage_event_no_prefix(const Outage& outage) {
   return "waybill-" + std::to_string(Partitions::hash_of(outage.key)) + "-" +
@@ -163,10 +168,9 @@ void mark_as_announced(StoredOutages& noted, const StoredOutages& announced) {
 
 StoredOutages edit_outages(IEventQueries& store, const std::function<void(StoredOutages&)>& edit) {
   StoredOutages after;
-  edit_note(store, notes::kOutages, [&](std::string& text) {
-    const StoredOutages before = parse_outages(text);
-    edit(after = before);
-    if (after != before) text = outages_text(after);
+  kOutagesNote.edit(store, [&](StoredOutages& noted) {
+    edit(after = noted);
+    return std::exchange(noted, after) != after;
   });
   return after;
 }
@@ -256,7 +260,7 @@ void announce_outages(IEventRepository& store, StoredOutages& outages, const Log
 
 std::vector<Outage> paused_destinations(IEventQueries& store) {
   std::vector<Outage> paused;
-  for (const StoredOutage& one : parse_outages(store.note(notes::kOutages).value_or("")))
+  for (const StoredOutage& one : kOutagesNote.read(store))
     if (one.paused && !one.ended) paused.push_back(static_cast<const Outage&>(one));
   return paused;
 }

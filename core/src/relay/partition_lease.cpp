@@ -135,7 +135,7 @@ std::uint32_t Partitions::hash_of(std::string_view aggregate_id) noexcept {
 
 std::vector<PartitionLease::Holder> PartitionLease::holders(IEventQueries& store, std::string_view group,
                                                             std::size_t route) {
-  const Holdings holdings(store.note(notes::named(notes::kPartitions, group)).value_or(""));
+  const Holdings holdings((notes::kPartitions + group).read(store));
   std::vector<Holder> all;
   all.reserve(holdings.by_owner.size());
   for (const auto& [owner, one] : holdings.by_owner) all.push_back({owner, one.lease, {one.of(route).bits}});
@@ -155,7 +155,7 @@ PartitionLease::PartitionLease(std::string_view group, std::string owner, Durati
 }
 
 void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
-  edit_note(store, note_, [&](std::string& text) {
+  notes::kPartitions.with_name(note_).edit(store, [&](std::string& text) {
     Holdings holdings(text);
     // With a cached time from before a step of the clock, this would undo the corrections that other relays have made.
     if (!text.empty()) store.refresh_clock();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "control/json_note.hpp"
 #include "relay/failure.hpp"
@@ -76,7 +77,7 @@ void add_benefits_of_newer_preset(const StoreRules& rules, const StoreTraits& st
 /// Returns the store's traits, but counts biz_outbox_event as an existing table if the application has created it.
 StoreTraits traits_for_rules(IEventQueries& store) {
   StoreTraits traits = store.store_traits();
-  traits.has_existing_table = traits.has_existing_table || store.note(notes::kApplicationsOutbox).has_value();
+  traits.has_existing_table = traits.has_existing_table || notes::kApplicationsOutbox.exists(store);
   return traits;
 }
 
@@ -105,7 +106,7 @@ std::string StoreRules::to_note() const {
                               {"origin", to_string(rule.origin)},
                               {"since", rule.since},
                               {"by", rule.by, !rule.by.empty()}});
-  return note.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return json_note_text(note);
 }
 
 const Rule* StoreRules::find(std::string_view name) const try {
@@ -183,7 +184,7 @@ void StoreRules::change(const RuleValues& changes, const Rule& stamp, const Stor
 }
 
 StoreRules read_rules(IEventQueries& store) try {
-  return StoreRules::from_note(store.note(notes::kRules).value_or(""));
+  return notes::kRules.read(store);
 } catch (const StorageError& error) {
   if (waiting_helps(error.code())) throw;
   return {};
@@ -216,11 +217,11 @@ StoreRules change_rules(IEventRepository& store, const RuleValues& changes, cons
   const Rule stamp{.origin = Rule::Origin::command, .since = store.now(), .by = printable_line(by)};
   const StoreTraits traits = traits_for_rules(store);
   StoreRules rules;
-  edit_note(store, notes::kRules, [&](std::string& note) {
-    const StoreRules before = rules = StoreRules::from_note(note);
+  notes::kRules.edit(store, [&](StoreRules& stored) {
+    rules = stored;
     rules.change(changes, stamp, traits);
     check_retention(retention_by(rules, {}, {}, {}), store);
-    if (rules != before) note = rules.to_note();
+    return std::exchange(stored, rules) != rules;
   });
   return rules;
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "deliveries.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/owed_events.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/subscriptions.hpp"
@@ -167,7 +168,7 @@ namespace waybill {
 std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<const Event> events) {
   using namespace subscribed;
   std::set<Id> owed;
-  if (events.empty() || store.note(kSubscriptionsNote).value_or("").empty()) return owed;
+  if (events.empty() || notes::kSubscriptions.read(store).empty()) return owed;
   if constexpr (kWithSubscriptions) {
     for (; !events.empty(); events = events.subspan(std::min(kRowsAtOnce, events.size()))) {
       const auto part = events.first(std::min(kRowsAtOnce, events.size()));

@@ -12,6 +12,7 @@
 #include "queue.hpp"
 #include "scans.hpp"
 #include "waybill/byte_budget.hpp"
+#include "waybill/detail/notes.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -83,7 +84,7 @@ void erase_leftovers(Tables& tables, Id subscription) {
 
 namespace waybill {
 
-bool Subscriptions::any() { return !store_.note(kSubscriptionsNote).value_or("").empty(); }
+bool Subscriptions::any() { return !notes::kSubscriptions.read(store_).empty(); }
 
 std::vector<Subscription> Subscriptions::all() {
   subscribed::Catalog catalog;

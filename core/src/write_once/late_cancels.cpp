@@ -31,15 +31,22 @@ std::vector<LateCancel> parse_late_cancels(std::string_view text) {
   return events;
 }
 
+std::string late_cancels_text(const std::vector<LateCancel>& events) {
+  std::string text;
+  for (const auto& [id, fingerprint] : std::span(events).last(std::min(events.size(), kMostLateCancels)))
+    text += (text.empty() ? "" : " ") + std::to_string(id) + ':' + std::to_string(fingerprint);
+  return text;
+}
+
+/// The last events that were cancelled when their delivery had begun, by whoever notices.
+/// Lost: `cancel` and `show` do not say that they may have arrived.
+constexpr Note<std::vector<LateCancel>> kLateCancelsNote{"late cancels", parse_late_cancels, late_cancels_text};
+
 /// Removes the events with these ids, and then adds `added`.
 void replace_late_cancels(IEventQueries& store, const std::set<std::int64_t>& ids, std::span<const Event> added) try {
-  edit_note(store, notes::kLateCancels, [&](std::string& text) {
-    std::vector<LateCancel> events = parse_late_cancels(text);
+  kLateCancelsNote.edit(store, [&](std::vector<LateCancel>& events) {
     std::erase_if(events, [&](const LateCancel& one) { return ids.contains(one.first); });
     for (const Event& event : added) events.emplace_back(event.id, fingerprint_of_number(event.event_no));
-    text.clear();
-    for (const auto& [id, fingerprint] : std::span(events).last(std::min(events.size(), kMostLateCancels)))
-      text += (text.empty() ? "" : " ") + std::to_string(id) + ':' + std::to_string(fingerprint);
   });
 } catch (const StorageError& error) {
   // The list is only informative, so a full disk or a missing privilege must not hold up deliveries.
@@ -87,7 +94,7 @@ void forget_late_cancels(IEventQueries& store, std::span<const std::int64_t> ids
 }
 
 LateCancels::LateCancels(IEventQueries& store) {
-  const std::vector<LateCancel> events = parse_late_cancels(store.note(notes::kLateCancels).value_or(""));
+  const std::vector<LateCancel> events = kLateCancelsNote.read(store);
   ids_and_fingerprints_.insert(events.begin(), events.end());
 }
 

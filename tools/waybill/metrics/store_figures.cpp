@@ -31,6 +31,10 @@ constexpr Pacing kRenewalPacing{20, std::chrono::seconds{2}, std::chrono::second
 constexpr Duration kAskPaceEvery = std::chrono::milliseconds{250};
 constexpr Duration kWaitForFresh = std::chrono::seconds{1};
 
+/// JSON with the last counts, by `serve`.
+constexpr Note<Json> kFiguresNote{"figures", [](std::string_view text) { return Json::parse(text, nullptr, false); },
+                                  [](const Json& note) { return note.dump(); }};
+
 /// Returns 0 when there is no such file.
 double size_of(const std::string& file) {
   std::error_code none;
@@ -199,7 +203,7 @@ void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
 
 /// Publishes the figures that an earlier process has saved, but counts anew what is quick to count.
 void StoreFigures::load_saved_figures() {
-  const Json note = Json::parse(store_->note(notes::kFigures).value_or(""), nullptr, false);
+  const Json note = kFiguresNote.read(*store_);
   if (!note.is_object()) return;
   StoreCounts counts;
   std::vector<Timeline::Row> timeline;
@@ -245,7 +249,7 @@ void StoreFigures::save_figures_if_due() {
     note["timeline"] = timeline_.rows();
   }
   try {
-    store_->set_note(notes::kFigures, note.dump());
+    kFiguresNote.write(*store_, note);
     if (on_figures_saved_) on_figures_saved_(*store_, *figures);
   } catch (const StorageError&) {
     // Then the next server counts before it answers. The next count reports a store that is unavailable.

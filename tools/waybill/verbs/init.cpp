@@ -12,6 +12,7 @@
 #include "verb.hpp"
 #include "waybill/backends/schema_tools.hpp"
 #include "waybill/detail/choice.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/origin.hpp"
 #ifdef WAYBILL_WITH_MYSQL
 #include "waybill/backends/mysql.hpp"
@@ -161,7 +162,7 @@ int run(const InitOptions& options, const Session& session) {
     return kDone;
   }
   const auto repository = create_store(session, url);
-  if (!options.origin.empty()) repository->set_note(kOriginNote, options.origin);
+  if (!options.origin.empty()) notes::kOrigin.write(*repository, options.origin);
   const StoreRules rules = read_rules(*repository);
   const std::string preset = rules.value("preset");
   if (session.common.json)

@@ -56,9 +56,9 @@ std::string origin_in_words(const Rule& rule, const StoreRules& rules) {
 }
 
 void print_rules(IEventRepository& store, const Session& session) {
-  const StoreRules rules = StoreRules::from_note(store.note(notes::kRules).value_or(""));
+  const StoreRules rules = notes::kRules.read(store);
   // Waybill's own tables on MySQL record their zone when they move there.
-  const Rule moved_zone{store.note(notes::kTimeZone).value_or(""), Rule::Origin::init};
+  const Rule moved_zone{notes::kTimeZone.read(store), Rule::Origin::init};
   Table table{{{"RULE", 0}, {"VALUE", 0}, {"ORIGIN", 0}, {"MEANING", 0}}};
   for (const RuleSpec& spec : rule_specs()) {
     if (spec.needs_file && store.store_traits().file.empty()) continue;

@@ -16,18 +16,18 @@ namespace {
 /// Stores a new random origin. If several relays do this at once, the first one wins.
 void give_origin(IEventRepository& store) {
   const std::string name = detail::random_hex(16);
-  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->add_note(kOriginNote, name);
+  if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return notes::kOrigin.add(*shared, name);
   static std::mutex workers;
   const std::lock_guard lock(workers);
   // A decorated store comes here too, so the lock alone would not keep another process's origin.
-  if (!store.note(kOriginNote)) (void)store.replace_note(kOriginNote, "", name);
+  if (!notes::kOrigin.exists(store)) notes::kOrigin.add(store, name);
 }
 
 }  // namespace
 
 std::string store_origin(IEventRepository& store) {
-  if (!store.note(kOriginNote)) give_origin(store);
-  const std::string name = store.note(kOriginNote).value_or("");
+  if (!notes::kOrigin.exists(store)) give_origin(store);
+  const std::string name = notes::kOrigin.read(store);
   return is_origin(name) ? name : "";
 }
 
@@ -42,7 +42,7 @@ std::function<StoreIdentity()> identity_of_store(const OpenContext& context) {
     try {
       if (known) return *known;
       const std::unique_ptr<IEventRepository> store = open();
-      known = {store_origin(*store), store->note(notes::kRefilled).has_value()};
+      known = {store_origin(*store), notes::kRefilled.exists(*store)};
     } catch (const StorageError& error) {
       const std::string why = std::string{"the store's origin can't be read or created: "} + error.what();
       // Waiting helps neither against a denial nor against a full store, where only delivery makes room.

@@ -13,7 +13,7 @@ namespace waybill::input {
 
 BufferedEvents::BufferedEvents(IEventRepository& store, const std::string& source)
     : store_(store), metadata_name_(notes::named(notes::kBuffered, source)) {
-  std::istringstream left(store_.note(metadata_name_).value_or(""));
+  std::istringstream left(notes::kBuffered.with_name(metadata_name_).read(store_));
   for (Range range{}; left >> range.first >> range.last;) ranges_.push_back(range);
 }
 
@@ -68,7 +68,7 @@ bool BufferedEvents::drop() {
 void BufferedEvents::hand_over() {
   std::string text;
   for (const Range& range : ranges_) text += std::to_string(range.first) + ' ' + std::to_string(range.last) + ' ';
-  store_.set_note(metadata_name_, text);
+  notes::kBuffered.with_name(metadata_name_).write(store_, text);
 }
 
 void BufferedEvents::compact() {

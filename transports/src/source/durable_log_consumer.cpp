@@ -70,7 +70,7 @@ class DurableLogConsumer final : public LogConsumer {
       (void)undelivered_.refresh();
       // An event's status does not show whether the subscriptions have got it, so with subscriptions nothing is
       // reported.
-      if (sink().plain_store().note(notes::kSubscriptions).value_or("").empty()) delivered = undelivered_.delivered();
+      if (notes::kSubscriptions.read(sink().plain_store()).empty()) delivered = undelivered_.delivered();
     });
     positions_.note_reported(delivered, now);
     if (delivered.position != before.position)

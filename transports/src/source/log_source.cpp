@@ -82,8 +82,8 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
     // A store in memory gets its origin from the URL. With a new origin at each start, a receiver would take the
     // repetitions after a crash for new events.
     if (store->consuming() == nullptr) {
-      (void)store->replace_note(kOriginNote, "", origin);
-      (void)store->replace_note(notes::kRefilled, "", "yes");
+      notes::kOrigin.add(*store, origin);
+      notes::kRefilled.add(*store, "yes");
     }
     return open(context);
   };

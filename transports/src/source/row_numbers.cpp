@@ -10,17 +10,18 @@
 
 #include "waybill/detail/hash.hpp"
 #include "waybill/detail/long_texts.hpp"
+#include "waybill/detail/notes.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/origin.hpp"
 
 namespace waybill::input {
 namespace {
 
-constexpr std::string_view kFirstHomeNote = "waybill.first_home";
+constexpr Note<std::string> kFirstHomeNote{"waybill.first_home"};
 
 std::mutex& mutex_of_store(IEventRepository& store) {
   static auto& mutexes = *new std::array<std::mutex, 61>;
-  return mutexes.at(static_cast<std::size_t>(detail::fnv1a(store.note(kOriginNote).value_or("")) % mutexes.size()));
+  return mutexes.at(static_cast<std::size_t>(detail::fnv1a(notes::kOrigin.read(store)) % mutexes.size()));
 }
 
 /// The event that has a number, in the store or earlier in the batch.
@@ -69,11 +70,11 @@ RowNumbers::RowNumbers(IEventRepository& store) : store_(store), mutex_(mutex_of
 bool RowNumbers::is_first_home(const std::string& home) {
   if (home.empty() || home == kUnknownHome) return true;
   if (first_home_.empty()) {
-    if (store_.note(kFirstHomeNote).value_or("").empty()) {
+    if (kFirstHomeNote.read(store_).empty()) {
       const auto newest = store_.query({}, {.limit = 1, .newest_first = true, .after_id = {}, .payloads = false});
-      (void)store_.replace_note(kFirstHomeNote, "", home + ' ' + std::to_string(newest.empty() ? 0 : newest[0].id));
+      kFirstHomeNote.add(store_, home + ' ' + std::to_string(newest.empty() ? 0 : newest[0].id));
     }
-    const std::string noted = store_.note(kFirstHomeNote).value_or("");
+    const std::string noted = kFirstHomeNote.read(store_);
     std::string_view words = noted;
     first_home_ = detail::cut_word(words);
     last_id_without_home_ = detail::parse_number<std::int64_t>(words).value_or(INT64_MAX);

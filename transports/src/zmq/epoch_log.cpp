@@ -34,12 +34,12 @@ void EpochLog::begin(const std::string& epoch, const std::optional<Position>& fi
   try {
     const std::unique_ptr<IEventRepository> store = open_store_();
     if (!loaded_) {
-      std::vector<Epoch> earlier = parse(store->note(note_).value_or(""));
+      std::vector<Epoch> earlier = parse(notes::kZmqEpochs.with_name(note_).read(*store));
       const std::lock_guard lock(mutex_);
       epochs_.insert(epochs_.begin(), std::make_move_iterator(earlier.begin()), std::make_move_iterator(earlier.end()));
       loaded_ = true;
     }
-    store->set_note(note_, text());
+    notes::kZmqEpochs.with_name(note_).write(*store, text());
   } catch (const std::exception& error) {  // publishing goes on
     if (log_) log_(LogLevel::warning, std::string("can't keep when this epoch began: ") + error.what());
   }

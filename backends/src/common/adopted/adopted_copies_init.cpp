@@ -51,7 +51,7 @@ void RowCopies::create(bool is_first, const LogSink& log) {
     execute(render("copy_fill_column", {{"column", dialect_.quoted(name)}, {"value", value}}), doing);
   }
   for (const MovedField& move : moves) carry_over(move);
-  statements_.set_note(fields_note(), fields_text());
+  notes::kCopiedFields.with_name(fields_note()).write(statements_, fields_text());
 }
 
 std::string RowCopies::fields_note() const {
@@ -87,7 +87,7 @@ bool RowCopies::has_unfinished_values(const std::string& column) {
 
 // The originals of unfinished copies may be gone, so a field must keep its values when its column changes.
 std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
-  const std::optional<std::string> note = statements_.note(fields_note());
+  const std::optional<std::string> note = notes::kCopiedFields.with_name(fields_note()).find(statements_);
   if (!note) return unrecorded_moves();
   const std::map<std::string, std::string> now = columns_by_field();
   std::vector<MovedField> moves;

@@ -23,8 +23,8 @@ struct KnownFilter {
 };
 using KnownFilters = std::vector<KnownFilter>;
 
-std::string filters_note_name(const Driver& driver, const TableModel& model) {
-  return driver.kept_name(notes::named(notes::kFilters, model.table));
+auto filters_note(const Driver& driver, const TableModel& model) {
+  return notes::kFilters.with_name(driver.kept_name(notes::named(notes::kFilters, model.table)));
 }
 
 /// Parses the note, which lists the newest filter first.
@@ -37,7 +37,7 @@ KnownFilters filters_in(std::string_view note) {
 }
 
 KnownFilters known_filters(Statements& statements, const TableModel& model) {
-  return filters_in(statements.note(filters_note_name(statements.driver(), model)).value_or(""));
+  return filters_in(filters_note(statements.driver(), model).read(statements));
 }
 
 template <class Fits>
@@ -97,8 +97,8 @@ std::vector<std::string> delivery_tables_of_filters(Statements& statements, cons
 FilterState assign_state_to_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
   const bool has_notes = has_table(statements, "waybill_note");
   FilterState state = has_notes ? state_of_filter(statements, model) : FilterState{model.delivery_table, model.table};
-  state.note_name = filters_note_name(statements.driver(), model);
-  const std::string note = has_notes ? statements.note(state.note_name).value_or("") : "";
+  state.note_name = filters_note(statements.driver(), model).name;
+  const std::string note = has_notes ? filters_note(statements.driver(), model).read(statements) : "";
   const KnownFilters filters = filters_in(note);
   if (model.filter.empty() ||
       first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; }))
@@ -106,9 +106,7 @@ FilterState assign_state_to_filter(Statements& statements, const TableModel& mod
   const auto is_edited = [&](const KnownFilter& one) {
     return have_a_row_in_common(statements, facts, model.filter, one.filter);
   };
-  const auto is_served = [&] {
-    return statements.note(served_table_note_name(statements.driver(), model.delivery_table));
-  };
+  const auto is_served = [&] { return served_table_note(statements.driver(), model.delivery_table).find(statements); };
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
     state.scope = edited->scope;

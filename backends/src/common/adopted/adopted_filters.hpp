@@ -31,9 +31,9 @@ struct FilterState {
 [[nodiscard]] FilterState assign_state_to_filter(Statements& statements, const TableModel& model,
                                                  const TableFacts& facts);
 
-/// Returns the name of the note that records which table a delivery table serves.
-[[nodiscard]] inline std::string served_table_note_name(const Driver& driver, const std::string& delivery_table) {
-  return driver.kept_name(notes::named(notes::kServedTable, delivery_table));
+/// Returns the note that records which table a delivery table serves.
+[[nodiscard]] inline auto served_table_note(const Driver& driver, const std::string& delivery_table) {
+  return notes::kServedTable.with_name(driver.kept_name(notes::named(notes::kServedTable, delivery_table)));
 }
 
 }  // namespace waybill::backends

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::int64_t kHighestKey = std::numeric_limits<std::int64_t>::max();
 
-std::string keys_note(const TableModel& model) { return notes::named(notes::kKeys, tag_of(model.delivery_table)); }
+auto keys_note(const TableModel& model) { return notes::kKeys + tag_of(model.delivery_table); }
 
 std::int64_t parse_key_number(const std::string& text) { return std::strtoll(text.c_str(), nullptr, 10); }
 
@@ -45,7 +45,7 @@ std::string KeyReuse::SavedKeyState::text() const {
 }
 
 void KeyReuse::start(Statements& statements, const AdoptedTable& table) {
-  if (table.is_numbered_by_key()) statements.add_note(keys_note(table.model()), SavedKeyState::of(table).text());
+  if (table.is_numbered_by_key()) keys_note(table.model()).add(statements, SavedKeyState::of(table).text());
 }
 
 void KeyReuse::after_restore(Statements& statements, Timestamp now) {
@@ -60,13 +60,14 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
     const std::int64_t highest = first_integer(*query).value_or(0);
     note->used = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);
-    statements.set_note(name, note->text());
+    notes::kKeys.with_name(name).write(statements, note->text());
   }
 }
 
 void KeyReuse::add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now) {
   constexpr std::size_t kWidth = 3 * kFieldWidth;
-  const std::string before = statements.note(note.ranges_note).value_or("");
+  const auto ranges = notes::kGenerations.with_name(note.ranges_note);
+  const std::string before = ranges.read(statements);
   std::int64_t generation = std::chrono::floor<std::chrono::milliseconds>(now.time_since_epoch()).count();
   std::string kept;
   for (std::size_t at = 0; at + kWidth <= before.size(); at += kWidth) {
@@ -74,15 +75,15 @@ void KeyReuse::add_range(Statements& statements, const SavedKeyState& note, std:
     const bool is_covered = parse_key_number(before.substr(at, kFieldWidth)) >= first;
     if (!is_covered && kept.size() < (kMaxKeyRanges - 1) * kWidth) kept += before.substr(at, kWidth);
   }
-  const std::string ranges = field_of(first) + field_of(note.used) + field_of(generation) + kept;
-  statements.set_note(note.ranges_note, ranges);
+  ranges.write(statements, field_of(first) + field_of(note.used) + field_of(generation) + kept);
 }
 
 KeyReuse::KeyReuse(Statements& statements, const AdoptedTable& table, Named named)
     : statements_(statements),
       statement_by_name_(std::move(named)),
-      name_(keys_note(table.model())),
-      saved_state_(SavedKeyState::parse(statements.note(name_).value_or("")).value_or(SavedKeyState::of(table))) {}
+      name_(keys_note(table.model()).name),
+      saved_state_(SavedKeyState::parse(keys_note(table.model()).read(statements)).value_or(SavedKeyState::of(table))) {
+}
 
 bool KeyReuse::notice(Timestamp now) {
   if (saved_state_.newest == kLowest) return false;
@@ -125,7 +126,7 @@ void KeyReuse::remember() {
 
 void KeyReuse::save() {
   // A database user who may not write notes can still deliver. No row is remembered then, so no reuse is noticed.
-  tolerating({ErrorCode::denied}, [&] { statements_.set_note(name_, saved_state_.text()); });
+  tolerating({ErrorCode::denied}, [&] { notes::kKeys.with_name(name_).write(statements_, saved_state_.text()); });
 }
 
 void renumber_lost_keys(Statements& statements, Timestamp now) { KeyReuse::after_restore(statements, now); }

@@ -59,7 +59,7 @@ bool AdoptedStore::discover(bool waits) {
 // of the rows), where notes track the keys, or where rows are copied (each must be copied once).
 bool AdoptedStore::lock_registration(bool waits) {
   if (table_.key_is_id() && !table_.is_numbered_by_key() && !copies_) return true;
-  was_locked_out_ = !lock_note(served_table_note_name(rows_.driver(), table_.model().delivery_table), waits);
+  was_locked_out_ = !lock_note(served_table_note(rows_.driver(), table_.model().delivery_table).name, waits);
   return !was_locked_out_;
 }
 

@@ -22,7 +22,7 @@ struct ResolvedTableModel {
 };
 
 std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
-  return statements.note(served_table_note_name(statements.driver(), model.delivery_table));
+  return served_table_note(statements.driver(), model.delivery_table).find(statements);
 }
 
 /// Throws because the delivery table belongs to another table.
@@ -36,8 +36,8 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
 }
 
 /// Returns the note with the present name of a table that was renamed.
-std::string renamed_note(const Driver& driver, const TableModel& model) {
-  return served_table_note_name(driver, model.delivery_table + " now");
+auto renamed_note(const Driver& driver, const TableModel& model) {
+  return served_table_note(driver, model.delivery_table + " now");
 }
 
 /// No catalogue records a rename, so a table is taken for renamed if the one that the delivery table serves is gone.
@@ -54,7 +54,7 @@ void follow_rename(Statements& statements, ResolvedTableModel& found, bool is_in
   if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
   const std::optional<std::string> first = served_table(statements, model);
   if (!first) return;
-  const std::string owner = statements.note(renamed_note(statements.driver(), model)).value_or(*first);
+  const std::string owner = renamed_note(statements.driver(), model).find(statements).value_or(*first);
   if (owner != model.table) {
     const bool is_renamed = seems_renamed(statements, found, owner);
     if (!is_init || !is_renamed) throw_delivery_table_taken(model, owner, is_renamed);
@@ -138,7 +138,7 @@ struct DeliveryTablesPlan {
   DeliveryTablesPlan(Statements& statements, const TableModel& given) {
     ResolvedTableModel found = describe(statements, given);
     follow_rename(statements, found, true);
-    if (!found.new_name.empty()) rename = {renamed_note(statements.driver(), found.model), found.new_name};
+    if (!found.new_name.empty()) rename = {renamed_note(statements.driver(), found.model).name, found.new_name};
     filter = assign_state_to_filter(statements, found.model, found.facts);
     model = std::move(found.model);
     model.delivery_table = filter.delivery_table;
@@ -196,7 +196,7 @@ bool is_delivery_table_taken(Statements& statements, const TableModel& model) {
   if (!has_table(statements, "waybill_note")) return false;
   const std::optional<std::string> first = served_table(statements, found.model);
   if (!first) return false;
-  const std::string owner = statements.note(renamed_note(statements.driver(), found.model)).value_or(*first);
+  const std::string owner = renamed_note(statements.driver(), found.model).find(statements).value_or(*first);
   return owner != found.model.table && !seems_renamed(statements, found, owner);
 }
 
@@ -234,7 +234,7 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
       if (plan.table) KeyReuse::start(statements, *plan.table);
       if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
       if (!plan.filter.note.empty()) statements.set_note(plan.filter.note_name, plan.filter.note);
-      statements.set_note(served_table_note_name(statements.driver(), plan.model.delivery_table), plan.model.table);
+      served_table_note(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
       if (log && !plan.filter.remarks.empty())
         log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.remarks);
       if (log && !plan.assumption.empty()) log(LogLevel::info, plan.assumption);
@@ -257,7 +257,7 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
            ";\n\n";
   };
   const auto served = [&](const TableModel& model) {
-    return note(served_table_note_name(driver, model.delivery_table), "'" + model.table + "'");
+    return note(served_table_note(driver, model.delivery_table).name, "'" + model.table + "'");
   };
   const TableModel& message = *known_table("biz_message_event");
   std::string text(driver.text(kFunctions));

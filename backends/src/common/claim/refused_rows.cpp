@@ -8,7 +8,6 @@
 #include <array>
 #include <cstdlib>
 
-#include "common/counters.hpp"
 #include "common/event_row.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/lifecycle.hpp"
@@ -249,13 +248,13 @@ void RefusedRows::report_refusal(std::int64_t id, const std::string& why) {
   if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kRefusalAdvice);
   if (recorded_id_ && recorded_id_ != id) return;
   const std::string note = state_of(*row) + clip_reason(why);
-  if (read_note(store_, notes::kRefusedRow) != note) write_note(store_, notes::kRefusedRow, note);
+  if (notes::kRefusedRow.find(store_) != note) notes::kRefusedRow.write(store_, note);
   recorded_id_ = id;
 }
 
 std::vector<Finding> RefusedRows::findings() {
   try {
-    const std::optional<std::string> note = read_note(store_, notes::kRefusedRow);
+    const std::optional<std::string> note = notes::kRefusedRow.find(store_);
     if (!note) return {};
     const std::optional<Event> row = row_of(store_, std::strtoll(note->c_str(), nullptr, 10));
     if (!row || !note->starts_with(state_of(*row))) return {};

@@ -3,13 +3,16 @@
 
 #include "common/claim/saved_cursor.hpp"
 
-#include <charconv>
-
-#include "common/counters.hpp"
 #include "waybill/detail/notes.hpp"
+#include "waybill/detail/text.hpp"
 
 namespace waybill::backends {
 namespace {
+
+/// + a hash of a claim's terms. The id at which ordered claims go on after a restart, by relays.
+constexpr Note<std::int64_t> kCursorNote{
+    "cursor ", [](std::string_view text) { return detail::parse_number<std::int64_t>(text).value_or(0); },
+    [](const std::int64_t& id) { return std::to_string(id); }};
 
 std::string describe_claim_kind(const ClaimRequest& request) {
   if (request.ordering != Ordering::aggregate) return {};
@@ -24,10 +27,8 @@ void SavedCursor::before_claim(const ClaimRequest& request) {
   std::string kind = describe_claim_kind(request);
   if (kind == claim_kind_) return;
   if (!kind.empty()) {
-    entry_name_ = notes::named(notes::kCursor, std::to_string(Partitions::hash_of(kind)));
-    const std::string text = read_note(store_, entry_name_).value_or("");
-    saved_ = 0;
-    (void)std::from_chars(text.data(), text.data() + text.size(), saved_);
+    entry_name_ = notes::named(kCursorNote, std::to_string(Partitions::hash_of(kind)));
+    saved_ = kCursorNote.with_name(entry_name_).read(store_);
   }
   store_.guarded("claim", [&] { cursor_().resume_at(kind.empty() ? 0 : saved_); });
   claim_kind_ = std::move(kind);
@@ -41,7 +42,7 @@ void SavedCursor::after_claim(const ClaimResult& result) noexcept {
     const bool is_walking = result.more && result.events.empty();
     if (place == saved_ || (is_walking && now - saved_at_ < std::chrono::seconds{1})) return;
     saved_at_ = now;
-    write_note(store_, entry_name_, std::to_string(saved_ = place));
+    kCursorNote.with_name(entry_name_).write(store_, saved_ = place);
   } catch (const std::exception&) {
     // The claim itself has succeeded. The next start only has to scan further.
   }

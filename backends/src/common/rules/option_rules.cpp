@@ -8,7 +8,6 @@
 #include <mutex>
 #include <set>
 
-#include "common/counters.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/rule_values.hpp"
 
@@ -72,18 +71,17 @@ StoreRules OptionRules::after_opening(StoreRules rules, const StoreTraits& trait
 
 std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits,
                                             const std::function<Timestamp()>& now) const {
-  if (is_init_ && !preset_.empty() && read_note(store, notes::kApplicationsOutbox)) traits.has_existing_table = true;
+  if (is_init_ && !preset_.empty() && notes::kApplicationsOutbox.exists(store)) traits.has_existing_table = true;
   for (;;) {
     // This uses guarded() and not read(), before which SQLite may check the whole file.
     const std::optional<std::string> note = tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::corrupt}, [&] {
-      return std::optional(store.guarded(
-          "note", [&] { return store.rows().note(note_name(store.table(), notes::kRules)).value_or(""); }));
+      return std::optional(store.guarded("note", [&] { return store.table().note(notes::kRules).value_or(""); }));
     });
     if (!note && (!is_init_ || preset_.empty())) return std::nullopt;
     const StoreRules stored = StoreRules::from_note(note.value_or(""));
     const StoreRules rules = after_opening(stored, traits, is_init_ ? now() : Timestamp{});
     if (rules == stored) return rules;
-    if (!exchange_note(store, notes::kRules, note.value_or(""), rules.to_note())) continue;
+    if (!store.replace_note(notes::kRules, note.value_or(""), rules.to_note())) continue;
     // A store's first rules are what the caller has just asked for, so they are not logged as changes.
     for (const std::string& change : rule_changes(stored, rules))
       if (log_ && !stored.all().empty()) log_(LogLevel::warning, "changed the store's rule " + change);

@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::string_view kArchiveSuffix = "_archive";
 
-bool has_note(Statements& statements, std::string_view name) {
-  return if_visible([&] { return statements.note(name).has_value(); });
+bool has_note(Statements& statements, const auto& note) {
+  return if_visible([&] { return note.exists(statements); });
 }
 
 bool has_waybill_time_defaults(const ShapeRules& rules, const TableShape& table) {
@@ -45,7 +45,7 @@ bool is_applications(Statements& statements, const ShapeRules& rules, const Tabl
            is_applications(statements, rules, table.name.substr(0, table.name.size() - kArchiveSuffix.size()));
   }
   if ((table.name == kOutboxName && !rules.keeps_outbox) || has_waybill_time_defaults(rules, table)) return false;
-  if (is_as_in_reference(table) || has_note(statements, notes::named(notes::kApplicationsTable, table.name)) ||
+  if (is_as_in_reference(table) || has_note(statements, notes::kApplicationsTable + table.name) ||
       if_visible([&] { return schema_version(statements) == 0; }))
     return true;
   // Releases that made no such note converted the application's outbox, and noted the job queue that they had made. A
@@ -69,11 +69,11 @@ std::vector<MissingPart> own_parts(Statements& statements, const ShapeRules& rul
 void note_makers(Statements& statements, const ShapeRules& rules) {
   for (const std::string name : {kOutboxName, kJobsName}) {
     const TableShape table = if_visible([&] { return rules.read(statements, name); });
-    const std::string note = notes::named(notes::kApplicationsTable, name);
-    if (is_applications(statements, rules, table)) statements.add_note(note, "yes");
+    const auto note = notes::kApplicationsTable + name;
+    if (is_applications(statements, rules, table)) note.add(statements, "yes");
     if (!has_waybill_time_defaults(rules, table)) continue;
-    if (has_note(statements, note)) statements.named("erase_note").add(note).run();
-    if (name == kJobsName) statements.add_note(notes::kMaker, "waybill");
+    if (has_note(statements, note)) statements.named("erase_note").add(note.name).run();
+    if (name == kJobsName) notes::kMaker.add(statements, "waybill");
   }
 }
 

@@ -16,9 +16,9 @@ namespace {
 constexpr Duration kNotedAhead = std::chrono::hours{24};
 constexpr std::size_t kMostWrongTimes = 64;
 
-std::vector<WrongTimes> wrong_times_in(const std::string& note) {
+std::vector<WrongTimes> wrong_times_in(std::string_view note) {
   std::vector<WrongTimes> all;
-  std::istringstream words(note);
+  std::istringstream words{std::string(note)};
   for (std::int64_t from = 0, until = 0, known = 0; words >> from >> until >> known;)
     all.push_back({Timestamp{Duration{from}}, Timestamp{Duration{until}}, Timestamp{Duration{known}}});
   return all;
@@ -31,6 +31,10 @@ std::string wrong_times_note(const std::vector<WrongTimes>& all) {
       note += std::to_string(time.time_since_epoch().count()) + " ";
   return note;
 }
+
+/// `FROM UNTIL KNOWN` for each span in which the clock was wrong, by whoever notices. Lost: retention may remove the
+/// events of that span early.
+constexpr Note<std::vector<WrongTimes>> kWrongTimesNote{"wrong times", wrong_times_in, wrong_times_note};
 
 std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilter filter, IEventRepository& store,
                                        const TrueTime& true_time) {
@@ -54,14 +58,6 @@ void WrongTimesLog::learn(std::optional<Timestamp> time) {
   latest_known_time_ = std::max(latest_known_time_, time.value_or(latest_known_time_));
 }
 
-void WrongTimesLog::edit(const std::function<void(std::vector<WrongTimes>&)>& change) {
-  edit_note(store_, notes::kWrongTimes, [&](std::string& text) {
-    std::vector<WrongTimes> all = wrong_times_in(text);
-    change(all);
-    text = wrong_times_note(all);
-  });
-}
-
 void WrongTimesLog::note(Timestamp now) {
   const Timestamp soon = now + kHarmlessClockStep;
   if (soon >= latest_known_time_ && soon < noted_until_) return learn(now);
@@ -79,7 +75,7 @@ void WrongTimesLog::note(Timestamp now) {
     }
   };
   try {
-    edit(cover_now);
+    kWrongTimesNote.edit(store_, cover_now);
   } catch (const StorageError& error) {
     // Delivery must go on without the note. The next call tries again.
     if (error.code() == ErrorCode::full || error.code() == ErrorCode::denied) return;
@@ -90,7 +86,7 @@ void WrongTimesLog::note(Timestamp now) {
 }
 
 std::vector<WrongTimes> WrongTimesLog::past(Timestamp now) {
-  std::vector<WrongTimes> all = wrong_times_in(store_.note(notes::kWrongTimes).value_or(""));
+  std::vector<WrongTimes> all = kWrongTimesNote.read(store_);
   std::erase_if(all, [&](const WrongTimes& one) { return one.known > age_start_time(now); });
   std::sort(all.begin(), all.end(), [](const WrongTimes& a, const WrongTimes& b) { return a.from < b.from; });
   std::vector<WrongTimes> apart;
@@ -108,7 +104,7 @@ void WrongTimesLog::start_ages(Timestamp now, const Redate& redate) {
   if (over.empty()) return;
   note(now);  // This clock may be behind, too.
   for (const WrongTimes& one : over) redate(one, age_start_time(now));
-  edit([&](std::vector<WrongTimes>& all) {
+  kWrongTimesNote.edit(store_, [&](std::vector<WrongTimes>& all) {
     std::erase_if(all, [&](const WrongTimes& one) { return one.known <= age_start_time(now); });
   });
 }

@@ -45,8 +45,6 @@ class WrongTimesLog {
   [[nodiscard]] static Timestamp age_start_time(Timestamp now) { return now - std::chrono::seconds{1}; }
 
  private:
-  void edit(const std::function<void(std::vector<WrongTimes>&)>& change);
-
   IEventQueries& store_;
   Timestamp latest_known_time_{};
   Timestamp noted_until_{Timestamp::min()};  ///< A clock that runs forward needs no new note before this.

@@ -10,7 +10,6 @@
 #include "common/positions.hpp"
 #include "common/rollup.hpp"
 #include "common/subscription_tables.hpp"
-#include "waybill/detail/notes.hpp"
 
 namespace waybill::backends {
 namespace {

@@ -60,7 +60,7 @@ class BlockRollup {
   RollupPlan plan(std::size_t limit) && {
     plan_.queued = days_of(statements_.named("queued_days"));
     read_daily_counts();
-    const std::string noted = statements_.note(note_name(table_, notes::kCountBlocks)).value_or("");
+    const std::string noted = notes::kCountBlocks.with_name(note_name(table_, notes::kCountBlocks)).read(statements_);
     state_ = CountBlocks::from_note(noted);
     // If the daily counts are not as the last rollup by blocks left them, another kind of rollup has run. It may have
     // taken a changed day from the queue, so the saved blocks can't be trusted and all rows are counted again.

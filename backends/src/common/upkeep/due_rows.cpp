@@ -38,8 +38,6 @@ KeyBound key_of_row(const Statement& row, std::size_t columns) {
 
 }  // namespace
 
-std::string DueRows::note() const { return notes::named(notes::kDueRanges, doing()); }
-
 bool DueRows::has_any(Removal removal, Timestamp before) {
   begin(removal, before);
   return is_walking_ = key_columns_ != 0 ? find_due_window() || can_remove({std::nullopt}) : can_remove({});
@@ -129,7 +127,7 @@ void DueRows::begin(Removal removal, Timestamp before) {
 }
 
 void DueRows::load() {
-  saved_text_ = repository_.note(note()).value_or("");
+  saved_text_ = (notes::kDueRanges + doing()).read(repository_);
   ranges_.clear();
   for (MetadataReader words(saved_text_); words.has_more();) {
     FinishTimeRange range{KeyBound(key_columns_)};
@@ -162,7 +160,7 @@ void DueRows::save() {
   }
   if (rows < kMinRowsForMetadata) text.clear();
   if (text != saved_text_)
-    tolerating({ErrorCode::full, ErrorCode::denied}, [&] { repository_.set_note(note(), text); });
+    tolerating({ErrorCode::full, ErrorCode::denied}, [&] { (notes::kDueRanges + doing()).write(repository_, text); });
   saved_text_ = std::move(text);
 }
 

@@ -56,7 +56,6 @@ class DueRows {
   };
 
   [[nodiscard]] const char* doing() const { return removal_ == Removal::purge ? "purge" : "archive"; }
-  [[nodiscard]] std::string note() const;
   [[nodiscard]] RereadThrottle& throttle() { return throttles_[removal_ == Removal::purge ? 0 : 1]; }
   [[nodiscard]] Duration longest_delay() const {
     return (std::max(walk_started_at_, finished_before_) - finished_before_) / 10;

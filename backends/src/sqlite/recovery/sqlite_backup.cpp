@@ -47,7 +47,7 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
   statements.driver().execute("SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode = DELETE", doing);
   if (const std::optional<Damage> damage = find_damage(copy.get(), Check::thorough))
     throw StorageError(ErrorCode::corrupt, "'" + from.path + "' is damaged: " + damage->words);
-  statements.add_note(notes::kBackup, taken);
+  notes::kBackup.add(statements, taken);
   return {backup_time(statements).value_or(""), count_stored_events(statements, from.table), {}};
 }
 
@@ -91,7 +91,7 @@ std::string keep_replaced(const std::string& path) {
 
 }  // namespace
 
-std::optional<std::string> backup_time(Statements& statements) { return statements.note(notes::kBackup); }
+std::optional<std::string> backup_time(Statements& statements) { return notes::kBackup.find(statements); }
 
 void take_backup_into_use(Store& store) {
   if (!backup_time(store.rows())) return;
@@ -99,7 +99,7 @@ void take_backup_into_use(Store& store) {
     Statements& statements = store.connection().statements();
     const std::optional<std::string> taken = backup_time(statements);
     if (!taken) return {};  // Another connection was first.
-    statements.named("forget_note").add(notes::kBackup, *taken).run();
+    statements.named("forget_note").add(notes::kBackup.name, *taken).run();
     backends::renumber_lost_keys(statements, store.now());
     const std::int64_t last = last_event_id(statements);
     const std::int64_t known = store.session().mark.value();

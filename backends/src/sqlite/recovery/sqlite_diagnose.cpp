@@ -6,7 +6,6 @@
 #include <filesystem>
 
 #include "common/backups.hpp"
-#include "common/counters.hpp"
 #include "common/findings.hpp"
 #include "sqlite/recovery/sqlite_backup.hpp"
 #include "sqlite/recovery/sqlite_damage.hpp"
@@ -180,7 +179,7 @@ std::vector<Finding> findings_of(Store& store) {
   if (const auto salvaged = recent_note(rows, notes::kSalvaged, now))
     findings.push_back({Level::warning, "salvage", *salvaged,
                         "put again what producers still have of that time, and have the storage checked"});
-  const std::optional<std::string> quarantined = read_note(store, notes::kQuarantined);
+  const std::optional<std::string> quarantined = notes::kQuarantined.find(store);
   if (quarantined && is_beside(path, *quarantined))
     findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,
                         "save what is left of it, then remove it"});

@@ -25,24 +25,23 @@ std::string losses(Store& store) {
   const std::int64_t known = store.session().mark.value();
   if (known > last && !backup_time(store.rows()) && counts_its_ids(store.rows()))
     return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
-  if (!store.session().cut_off ||
-      read_note(store, notes::kBoot).value_or(store.options().boot_id) == store.options().boot_id)
+  if (!store.session().cut_off || notes::kBoot.find(store).value_or(store.options().boot_id) == store.options().boot_id)
     return {};
   return "the machine stopped while the file was in use with synchronous=normal: what was committed last may be "
          "missing";
 }
 
 void remember_boot(Store& store) {
-  const std::optional<std::string> noted = read_note(store, notes::kBoot);
+  const std::optional<std::string> noted = notes::kBoot.find(store);
   if (noted == store.options().boot_id) return;
   if (store.options().durability == Durability::normal) {
     // This one must not be lost with those it is about.
     store.connection().set_durability(Durability::full);
-    write_note(store, notes::kBoot, store.options().boot_id);
+    notes::kBoot.write(store, store.options().boot_id);
     store.connection().set_durability(store.options().durability);
   } else if (noted) {
     // Unless somebody has written a newer one meanwhile.
-    write_note(store, notes::kBoot, *noted, backends::NoteChange::forget);
+    store.forget_note(notes::kBoot, *noted);
   }
 }
 
@@ -60,7 +59,7 @@ std::int64_t last_event_id(Statements& statements) {
 
 void note_gap_in_replay(Statements& statements, Timestamp now) {
   if (const std::optional<Timestamp> last = backends::last_position_time(statements))
-    statements.set_note(notes::kGone, to_string(Position{std::max(now, *last + Duration{1}), 0}));
+    notes::kGone.write(statements, Position{std::max(now, *last + Duration{1}), 0});
 }
 
 // A store that can't be written now (a full disk, a lock) still opens: the next one to open it says it again.
@@ -73,7 +72,7 @@ void report_losses(Store& store, const Recovery& recovery) {
     store.options().log(LogLevel::error, "'" + store.options().path + "': " + found);
   try {
     if (!found.empty()) {
-      write_note(store, notes::kLosses, format_time(store.now()) + ": " + found);
+      notes::kLosses.write(store, format_time(store.now()) + ": " + found);
       store.write("note", [&] { note_gap_in_replay(store.connection().statements(), store.now()); });
       store.session().mark.set(last_event_id(store.rows()));
     }

@@ -181,8 +181,7 @@ LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, TreeReader
 // Writes the report into the draft, so that a power cut can't separate the new content from its report.
 void record(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
   Statements statements(driver_of(draft));
-  const std::string note = format_time(now) + ": " + summary.words;
-  statements.set_note(notes::kSalvaged, note);
+  notes::kSalvaged.write(statements, format_time(now) + ": " + summary.words);
   backends::add_to_counter(statements, backends::kSalvageLostCounter, summary.events);
   statements.named("set_counter").add(backends::kLastSalvageCounter, now).run();
   if (summary.events > 0) note_gap_in_replay(statements, now);

@@ -74,7 +74,7 @@ TableNames applications_tables(Statements& statements) {
 }
 
 void record_applications_tables(Statements& statements, const TableNames& tables) {
-  for (const std::string& table : tables) statements.add_note(notes::named(notes::kApplicationsTable, table), "yes");
+  for (const std::string& table : tables) (notes::kApplicationsTable + table).add(statements, "yes");
 }
 
 }  // namespace waybill::sqlite
