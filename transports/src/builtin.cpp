@@ -10,6 +10,7 @@
 #include "common/event_line.hpp"
 #include "components.hpp"
 #include "waybill/detail/child_process.hpp"
+#include "waybill/detail/notes.hpp"
 #ifdef WAYBILL_WITH_SHAPING
 #include "shaping/shaping.hpp"
 #endif
@@ -114,7 +115,7 @@ class LeftToSubscriptions final : public ITransport {
 
   std::vector<Outcome> deliver(std::span<const Event> events, Duration /*budget*/) override {
     try {
-      if (store_->note(kSubscriptionsNote).value_or("").empty())
+      if (notes::kSubscriptions.read(*store_).empty())
         throw TransportError("the store has no subscriptions; `waybill subscriptions add` makes one");
     } catch (const StorageError& error) {
       throw TransportError(error.what());

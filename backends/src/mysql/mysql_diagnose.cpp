@@ -5,6 +5,7 @@
 #include "common/backups.hpp"
 #include "common/findings.hpp"
 #include "common/schema/table_facts.hpp"
+#include "common/text_lists.hpp"
 #include "mysql/mysql_application_table.hpp"
 #include "mysql/mysql_schema.hpp"
 #include "mysql/mysql_setup.hpp"

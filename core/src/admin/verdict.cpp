@@ -252,7 +252,7 @@ HealthFacts read_health_facts(IEventRepository& store, std::span<const std::stri
   facts.past_losses = recent_losses(store, facts, Duration::max());
   try {
     facts.health = read_health(store, facts, {}, sources);
-    if (kWithSubscriptions && facts.subscriptions.empty() && !store.note(notes::kSubscriptions).value_or("").empty())
+    if (kWithSubscriptions && facts.subscriptions.empty() && !notes::kSubscriptions.read(store).empty())
       facts.unwatched = "subscriptions";
   } catch (const StorageError& error) {
     // An account for monitoring may have been granted the events alone.

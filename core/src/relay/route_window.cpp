@@ -10,6 +10,7 @@
 #include "relay/gate_state.hpp"
 #include "relay/running.hpp"
 #include "utf8.hpp"
+#include "waybill/detail/error_marks.hpp"
 
 namespace waybill {
 namespace {
@@ -183,7 +184,7 @@ void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
       if (age < limit || found) return;
       found = {Endpoint::of({.event_type = true}, event).name({.event_type = true}),
                store_time_at_stopwatch_zero_ + now - age, store_time_at_stopwatch_zero_ + now,
-               "the delivery of " + utf8::for_message(event.event_no) + " has not returned within " +
+               "the delivery of " + utf8::for_message(event.event_no) + ' ' + error_marks::kHasNotReturned + ' ' +
                    format_duration(limit) + ", and holds up its worker"};
     });
   if (!found) return hanging_delivery_.reset();

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "utf8.hpp"
+#include "waybill/detail/error_marks.hpp"
 
 namespace waybill {
 namespace {
@@ -84,7 +85,8 @@ void TypeFilter::describe(DestinationState& state) const {
 PausedEndpoint TypeFilter::as_paused_endpoint(const SkippedTypes::value_type& one) {
   const auto& [type, skipped] = one;
   return {Endpoint{{}, type, {}}.name({.event_type = true}), skipped.first, skipped.last + kWaitingTypeCheckInterval,
-          "the service has no handler for the type '" + utf8::for_message(type) + "', and none for '*'"};
+          std::string{"the service has "} + error_marks::kNoHandlerFor + " the type '" + utf8::for_message(type) +
+              "', and none for '*'"};
 }
 
 }  // namespace waybill

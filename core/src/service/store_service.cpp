@@ -122,8 +122,7 @@ std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool 
   if (woken || registration_.must_renew()) rules_check_task_.want();
   try {
     // read_rules() is not used here, because it would report a revoked privilege as a store without rules.
-    rules_check_task_.run_if_due(
-        [&] { have_rules_changed_ = StoreRules::from_note(store.note(notes::kRules).value_or("")) != plan_.rules; });
+    rules_check_task_.run_if_due([&] { have_rules_changed_ = notes::kRules.read(store) != plan_.rules; });
   } catch (const std::exception&) {
     return std::nullopt;  // The status writer tells what is wrong with the store.
   }

@@ -180,8 +180,8 @@ MUTANTS = [
     outcomes = sent;
   }""")]),
     Mutant("a relay that ends keeps what it holds", "shutdown",
-           code=[(RELAY, "  }\n  settle(unsettled_, result);",
-                  "  }\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
+           code=[(RELAY, "  }\n  collect();\n  settle(unsettled_, result);",
+                  "  }\n  collect();\n  if (MUTANT) return result;\n  settle(unsettled_, result);")]),
     Mutant("a relay that ends does not wait for what is under way", "shutdown",
            code=[(RELAY, "if (locked_.settlements.empty() || dispatcher.held() > 0) return",
                   "if (MUTANT) return result;\n  if (locked_.settlements.empty() || dispatcher.held() > 0) return")]),

@@ -21,6 +21,7 @@
 #include "waybill/detail/route_state.hpp"
 #include "waybill/detail/store_url.hpp"
 #include "waybill/detail/table_mapping.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/error.hpp"
 #include "waybill/options.hpp"
 
@@ -28,7 +29,6 @@
 #include <nlohmann/json.hpp>
 
 #include "subscriptions/fields.hpp"
-#include "waybill/detail/unknown_scheme.hpp"
 #endif
 
 namespace waybill::cli {

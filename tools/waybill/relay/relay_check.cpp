@@ -6,12 +6,12 @@
 #include "daemon/listen_check.hpp"
 #include "store/store_setup.hpp"
 #include "waybill/detail/background_maintenance.hpp"
+#include "waybill/detail/unknown_scheme.hpp"
 #include "waybill/transports/trial.hpp"
 #include "waybill/writer_findings.hpp"
 
 #ifdef WAYBILL_WITH_SERVE
 #include "relay/relay_dashboard.hpp"
-#include "waybill/detail/unknown_scheme.hpp"
 #endif
 
 namespace waybill::cli {

@@ -61,7 +61,7 @@ void give_preset_if_unused(const Session& session) {
   if (!preset.empty())
     std::erase_if(url.query, [](const auto& one) { return one.first == "preset" || one.first == "drop_order"; });
   const auto store = session.open(url, OpenMode::read_write);
-  if (preset.empty() || store->note(notes::kRules) || store->note(notes::kRoutes)) return;
+  if (preset.empty() || notes::kRules.exists(*store) || store->note(notes::kRoutes)) return;
   change_rules(*store, {{"preset", preset}});
   session.log()(LogLevel::info, "gave " + session.store_name() + " the preset " + preset);
 }
