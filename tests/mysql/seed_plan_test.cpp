@@ -89,6 +89,12 @@ class FullTable : public SeedTable {
   }
 };
 
+TEST_CASE_METHOD(FullTable, "MySQL plans: asking whether the backlog is huge does not read the history", "[seed]") {
+  write("UPDATE biz_outbox_event SET publish_status = 2 WHERE publish_status <> 2");
+  ask("ANALYZE TABLE biz_outbox_event");
+  CHECK(entries_walked(replaced(std::string(sql::mysql::has_more_unsettled), "?", "500000")) < 100);
+}
+
 TEST_CASE_METHOD(FullTable, "MySQL plans: a claim walks idx_status_retry_time and sorts nothing", "[seed]") {
   namespace texts = sql::mysql;
   std::vector<std::string_view> scans{texts::look_new, texts::look_retries, texts::look_scheduled, texts::last_due};

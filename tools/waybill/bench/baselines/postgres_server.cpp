@@ -102,7 +102,7 @@ class PostgresServer final : public Server {
     const auto setting = [&](const std::string& name) { return client.query("SHOW " + name).front().front(); };
     return {{"server", "PostgreSQL " + setting("server_version")},
             {"flush", "fsync=" + setting("fsync") + ", synchronous_commit=" + setting("synchronous_commit")},
-            {"indexes", postgres_options(url_, {}).full_indexes ? "full" : "lean"}};
+            {"indexes", postgres_options(url_, {}).full_indexes ? "full, and lean with a preset" : "lean"}};
   }
 
   [[nodiscard]] double cycle_goal() const override { return 1.1; }
