@@ -9,7 +9,6 @@
 #include "subscriptions/fan_out.hpp"
 #include "subscriptions/queue.hpp"
 #include "subscriptions/scans.hpp"
-#include "waybill/byte_budget.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -70,29 +69,7 @@ subscribed::Catalog& DeliveryAccess::catalog() {
 }
 
 std::vector<Event> DeliveryAccess::query(std::string_view name, const EventFilter& filter, const Page& page) {
-  std::vector<Event> events;
-  ByteBudget budget(page.max_bytes);
-  const auto has_room = [&] { return events.size() < page.limit && !budget.spent(); };
-  Page rest = page;
-  std::optional<Ids> coming;
-  do {
-    subscribed::DeliveryPage found;
-    const auto find = [&](Transaction& txn) {
-      found = find_delivery_page(txn, txn.catalog.get(name), filter, rest, coming);
-    };
-    if (!read_txn(store_, catalog(), find)) (void)subscribed::Catalog{}.get(name);  // No name is known, so it throws.
-    for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
-      if (page.payloads) {
-        EventFilter one;
-        one.ids = Ids{event->id};
-        for (Event& whole : store_.query(one, {1, false, std::nullopt}))
-          event->event_payload = std::move(whole.event_payload);
-      }
-      budget.take(events.emplace_back(std::move(*event)));
-    }
-    rest.after_id = found.next;
-  } while (rest.after_id && has_room());
-  return events;
+  return query_deliveries(store_, catalog(), name, filter, page);
 }
 
 DeliverySummaries DeliveryAccess::deliveries_of(std::span<const Event> events) {

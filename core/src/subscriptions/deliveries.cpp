@@ -10,6 +10,7 @@
 #include "../queries.hpp"
 #include "../relay/age_limit.hpp"
 #include "scans.hpp"
+#include "waybill/byte_budget.hpp"
 
 namespace waybill::subscribed {
 namespace {
@@ -233,6 +234,33 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
     return !deliveries.contains(event.id) || !matches_state_conditions(filter, event, txn.now);
   });
   return found;
+}
+
+std::vector<Event> query_deliveries(IEventRepository& store, Catalog& catalog, std::string_view name,
+                                    const EventFilter& filter, const Page& page) {
+  std::vector<Event> events;
+  ByteBudget budget(page.max_bytes);
+  const auto has_room = [&] { return events.size() < page.limit && !budget.spent(); };
+  Page rest = page;
+  std::optional<Ids> coming;
+  do {
+    DeliveryPage found;
+    const auto find = [&](Transaction& txn) {
+      found = find_delivery_page(txn, txn.catalog.get(name), filter, rest, coming);
+    };
+    if (!read_txn(store, catalog, find)) (void)Catalog{}.get(name);  // No name is known, so it throws.
+    for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
+      if (page.payloads) {
+        EventFilter one;
+        one.ids = Ids{event->id};
+        for (Event& whole : store.query(one, {1, false, std::nullopt}))
+          event->event_payload = std::move(whole.event_payload);
+      }
+      budget.take(events.emplace_back(std::move(*event)));
+    }
+    rest.after_id = found.next;
+  } while (rest.after_id && has_room());
+  return events;
 }
 
 }  // namespace waybill::subscribed

@@ -40,6 +40,9 @@ struct DeliveryPage {
 /// to the next.
 [[nodiscard]] DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, const EventFilter& filter,
                                               const Page& page, std::optional<Ids>& coming);
+/// Implements Subscriptions::query(), with one transaction for each call of find_delivery_page().
+[[nodiscard]] std::vector<Event> query_deliveries(IEventRepository& store, Catalog& catalog, std::string_view name,
+                                                  const EventFilter& filter, const Page& page);
 
 /// Call it when the store's clock has jumped from `before` to the transaction's time. Leases keep the time that they
 /// had left, and the jump adds to no delivery's age.

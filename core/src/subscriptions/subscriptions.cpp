@@ -11,7 +11,6 @@
 #include "history.hpp"
 #include "queue.hpp"
 #include "scans.hpp"
-#include "waybill/byte_budget.hpp"
 #include "waybill/detail/notes.hpp"
 
 namespace waybill::subscribed {
@@ -199,30 +198,8 @@ std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
 }
 
 std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter& filter, const Page& page) {
-  using namespace subscribed;
-  Catalog catalog = catalog_with(store_, name);
-  std::vector<Event> events;
-  ByteBudget budget(page.max_bytes);
-  const auto has_room = [&] { return events.size() < page.limit && !budget.spent(); };
-  Page rest = page;
-  std::optional<Ids> coming;
-  for (bool more = true; more && has_room();) {
-    DeliveryPage found;
-    read_txn(store_, catalog,
-             [&](Transaction& txn) { found = find_delivery_page(txn, catalog.get(name), filter, rest, coming); });
-    for (auto event = found.events.begin(); event != found.events.end() && has_room(); ++event) {
-      if (page.payloads) {
-        EventFilter one;
-        one.ids = Ids{event->id};
-        for (Event& whole : store_.query(one, {1, false, std::nullopt}))
-          event->event_payload = std::move(whole.event_payload);
-      }
-      budget.take(events.emplace_back(std::move(*event)));
-    }
-    rest.after_id = found.next;
-    more = found.next.has_value();
-  }
-  return events;
+  subscribed::Catalog catalog;
+  return query_deliveries(store_, catalog, name, filter, page);
 }
 
 std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filter) {
