@@ -294,9 +294,8 @@ class Transfer final : public HttpPoller::Listener {
 
   void describe_timeout(const std::string& text, Ended& ended) const {
     ended.kind = is_connected_ ? Ended::Kind::silent : Ended::Kind::away;
-    ended.reason =
-        is_connected_ ? std::string{error_marks::kNoWholeAnswer} + " within " + format_duration(timeout_)
-                      : std::string{error_marks::kNoConnection} + " in time: " + text;
+    ended.reason = is_connected_ ? std::string{error_marks::kNoWholeAnswer} + " within " + format_duration(timeout_)
+                                 : std::string{error_marks::kNoConnection} + " in time: " + text;
   }
 
   void describe(CURLcode code, Ended& ended) const {
