@@ -64,7 +64,7 @@ class SubscriptionHistory {
     const int dice = chance_.between(0, 99);
     const auto relay = static_cast<std::size_t>(chance_.between(0, 2));
     if (dice < 18) return append();
-    if (dice < 45) return step(relays_[relay]);
+    if (dice < 45) return (void)step(relays_[relay]);
     if (dice < 72) return deliver(relays_[relay]);
     if (dice < 82) return pass(chance_.between(Duration{0}, Duration{chance_.permille(200) ? 70s : 2s}));
     if (dice < 84) return start(relay);
@@ -123,13 +123,15 @@ class SubscriptionHistory {
     (void)store_->purge(database_->clock().now(), 1000);
   }
 
-  void step(Process& process) {
+  /// Returns whether the relay asks for another step at once.
+  bool step(Process& process) {
     SubscriptionRelay::Step step = process.relay->step(3);
     const Timestamp now = database_->clock().now();
     for (const auto& [name, number, claimed] : std::exchange(process.unrecorded, {}))
       if (now < claimed + subscribers_.options.relay.claim.lease && accounts_.contains(name))
         accounts_.at(name).recorded.insert(number);
     for (auto& delivery : step.deliveries) process.deliveries.emplace_back(std::move(delivery), now);
+    return step.result.more;
   }
 
   void deliver(Process& process) {
@@ -187,15 +189,17 @@ class SubscriptionHistory {
     Process& last = relays_.front();
     do {
       while (!last.deliveries.empty()) deliver(last);
-      step(last);
-    } while (!last.deliveries.empty());
+    } while (step(last) || !last.deliveries.empty());
   }
 
   bool is_busy() {
-    REQUIRE(++idle_steps_ < 1000);
-    const std::vector<SubscriptionStats> all = subscriptions_.stats();
-    return std::any_of(all.begin(), all.end(),
-                       [](const auto& one) { return one.waiting + one.retrying + one.dead > 0; });
+    for (const SubscriptionStats& one : subscriptions_.stats()) {
+      if (one.waiting + one.retrying + one.dead == 0) continue;
+      CAPTURE(one.subscription.name, one.waiting, one.retrying, one.dead);
+      REQUIRE(++idle_steps_ < 1000);
+      return true;
+    }
+    return false;
   }
 
   std::unique_ptr<TestDatabase> database_;
