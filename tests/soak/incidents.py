@@ -9,6 +9,7 @@ from health import Place, Views
 from ledger import PAUSED, RESUMED, Cause, Event, Outage, Pause, Replay, announcement_number
 from processes import BATCH, PAUSE_AFTER
 from producers import mark
+from receivers import allow_unleased_probes
 
 HOUR = 3600
 BLAMING_THE_ENDPOINT = 301, 401, 410, 429  # HTTP statuses that pause an endpoint and cost no attempt
@@ -91,9 +92,7 @@ def failure_of(trial, name, is_away=False, probed_within=0):
     yield
     trial.note(f"{name} recovers")
     trial.receivers[name].recover()
-    if "device" in trial.case and len(trial.relays) > 1:
-        end = time.monotonic() + probed_within + 2
-        trial.ledger.causes.append(Cause("probes without a lease", start, end, 2, name))
+    allow_unleased_probes(trial, name, start, time.monotonic() + probed_within)
 
 
 def refusal_within_a_batch(trial):

@@ -55,6 +55,12 @@ def reply_to(request, arrivals, status, text=""):
     return Reply(status, text, on_unread=lambda: forget_answer(arrivals))
 
 
+def allow_unleased_probes(trial, name, start, end):
+    """A device's store does not write the claim of a probe, so a second relay may send that event too."""
+    if "device" in trial.case and len(trial.relays) > 1:
+        trial.ledger.causes.append(Cause("probes without a lease", start, end + 2, 2, name))
+
+
 class HttpReceiver:
     def __init__(self, trial, name, query=""):
         self.trial, self.name, self.failure = trial, name, None
@@ -75,7 +81,9 @@ class HttpReceiver:
         luck = self.luck_of(events)
         if luck < HANGING:
             self.trial.note(f"{self.name} lets the request with {events[0]['id']} hang")
+            start = time.monotonic()
             has_hung_up(request.connection, within=2 * TIMEOUT)
+            allow_unleased_probes(self.trial, self.name, start, time.monotonic())  # A timeout can make it `down`.
             return None
         arrivals = self.trial.arrive(self.name, events, acknowledged=status == 200) if events else []
         if luck < HANGING + LATE:
