@@ -30,8 +30,8 @@ WHERE deleted <> 0 AND publish_status IN (2, 4) GROUP BY publish_status
 SELECT MIN(id), MAX(id) FROM biz_outbox_event
 
 -- name: has_more_unsettled
--- A row if more than ? events are unfinished or dead, deleted ones included. With IN (0, 1, 3), MySQL would take each
--- status for as frequent as "succeeded", and read the whole index.
+-- A row if more than ? events are unfinished or dead, deleted ones included. Each status has a SELECT of its own. For
+-- IN (0, 1, 3), MySQL estimates each status by the average, which the succeeded events dominate, and scans the index.
 SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status = 0
 UNION ALL SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status = 1
 UNION ALL SELECT 1 FROM biz_outbox_event FORCE INDEX (idx_status_retry_time) WHERE publish_status = 3
