@@ -75,7 +75,7 @@ InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* 
     if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);
   };
   dry_run_.emplace(std::move(driver));
-  log_ = [this, told = std::move(log_)](LogLevel level, std::string_view line) {
+  log_ = [told = std::move(log_)](LogLevel level, std::string_view line) {
     if (level != LogLevel::info && told) told(level, line);
   };
 }
