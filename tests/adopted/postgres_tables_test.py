@@ -98,7 +98,7 @@ class PostgresTables(unittest.TestCase):
         self.assertEqual(self.sql("SELECT state FROM box"), [("done",)])
         self.assertIn("no event", self.waybill("show", "box:" + "9" * 19, statuses=(1,)).stderr)
 
-    def test_no_payload_fails_a_statement(self):
+    def test_odd_or_invalid_json_in_a_json_text_or_bytea_column_is_delivered_without_an_sql_error(self):
         odd = '{"b":"\\u0000",  "a":1e200000,"c":"\\ud800"}'
         self.sql("CREATE TABLE box (id serial PRIMARY KEY, body json, words text, bytes bytea, sent timestamptz)")
         for json_text, words, bytes_ in ((odd, odd, odd.encode()), (None, "{half", b"plain"),
@@ -179,7 +179,7 @@ class PostgresTables(unittest.TestCase):
         self.waybill("init")
         self.assertNotIn("has no trigger", self.waybill("doctor", statuses=(0, 1)).stdout)
 
-    def test_a_partitioned_table_in_another_schema(self):
+    def test_a_partitioned_table_in_another_schema_is_delivered_and_purged(self):
         other = f"{self.schema}_app"
         self.sql(f"""CREATE SCHEMA {other}; CREATE TABLE {other}."Box" (tenant text, nr int, body json, state int,
                      changed timestamptz, PRIMARY KEY (tenant, nr)) PARTITION BY LIST (tenant);
@@ -201,7 +201,7 @@ class PostgresTables(unittest.TestCase):
             self.waybill("put", text=event)
         self.assertEqual(self.data(), {KEY: ["\\x"]})
 
-    def test_a_delivery_table_whose_name_the_server_would_change_is_refused(self):
+    def test_init_refuses_a_delivery_table_name_that_has_upper_case_letters_or_is_too_long(self):
         self.sql("CREATE TABLE box (id serial PRIMARY KEY, body json, sent timestamptz)")
         for name in ("Delivery", "d" * 50):
             self.describe(table=f"delivery_table = '{name}'", published_time="sent")

@@ -152,7 +152,7 @@ class Operator(Shop):
 
     # --- the tests
 
-    def test_following_the_advice_of_doctor_and_check_finds_the_suspect_event(self):
+    def test_the_advice_of_doctor_and_check_leads_to_the_event_that_may_be_the_cause_of_an_outage(self):
         self.suspect()
         self.see('"kind":"suspect"')
         check, = steps_of(*(one["advice"] for one in self.doctor("--strict") if one["name"] == "verdict"))

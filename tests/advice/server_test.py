@@ -125,7 +125,7 @@ class OwnServer(Shop):
                                     and "--forget" in one)))
         self.shell("waybill check --age-warn 1us --down-warn 1us")
 
-    def test_the_printed_command_lets_a_new_store_take_over_following_the_log(self):
+    def test_after_the_store_file_is_lost_the_command_in_the_error_lets_a_new_store_follow_the_log(self):
         self.read_some_log()
         self.do("DELETE FROM outboxevent", "rm events.db*", "waybill init --preset production", Shop.write)
         self.values = {"URL": shlex.quote(changed(self.url, table="debezium")), "STORE": self.store()}

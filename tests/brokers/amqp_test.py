@@ -26,7 +26,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         self.is_refused("no queue.*no_subscriber=deliver")
         self.finish(self.relay(no_subscriber="deliver"))
 
-    def test_a_type_beyond_255_bytes_is_cut_in_its_property_only(self):
+    def test_an_event_type_over_255_bytes_is_truncated_in_the_amqp_property_but_not_in_the_header(self):
         self.put([1], event_type="😀" * 64)
         self.finish(self.relay())
         (message,) = self.peer.read(self.topic)
@@ -38,7 +38,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         (message,) = self.audit()
         self.assertEqual([name for name in message.headers if name.startswith("x-")], ["x-delay"])
 
-    def test_login_by_certificate(self):
+    def test_sasl_external_logs_in_with_a_client_certificate_and_fails_for_an_unknown_user(self):
         login = {**self.peer.secure(""), "sasl": "external", "client_cert_file": self.peer.folder / "client.pem",
                  "client_key_file": self.peer.folder / "client-key.pem"}
         self.put([1])
@@ -94,7 +94,7 @@ class Amqp(Contract, Bounded, SourceContract, unittest.TestCase):
         counted = sum(map(int, re.findall(r"(\d+) messages lost: .*retention removed", said)))
         self.assertGreaterEqual(counted, 11 - self.stage.count())  # Each segment has a record of the stream's own.
 
-    def test_retention_may_overtake_a_consumer_that_waits_for_its_store(self):
+    def test_messages_removed_by_retention_while_the_store_is_full_are_reported(self):
         self.remake(range(4), queue_type="stream", max_length_bytes=50_000, stream_max_segment_size_bytes=10_000)
         consumer = self.start_consumer("sqlite:events.db?max_events=2", in_flight=1)
         self.wait_for_log("max_events")

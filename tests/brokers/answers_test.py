@@ -96,7 +96,7 @@ class Redis(Answers):
         self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), preset=False, options="replicas=2",
                    timeout="2s")
 
-    def test_a_preset_waits_for_all_replicas_unless_the_url_says_otherwise(self) -> None:
+    def test_a_store_with_a_preset_waits_for_all_redis_replicas_unless_the_url_sets_replicas(self) -> None:
         self.confirms(scripted.Redis(replicas=2))
         self.waits("only 1 of 2", scripted.Redis(replicas=2, confirming=1), timeout="2s")
         self.assertIn("only 1 of 2", waybill("check", self.store, status=1).stdout)
@@ -143,12 +143,12 @@ class Redis(Answers):
         self.waits("only 1 of 2", scripted.Redis(forbidden=("INFO",), replicas=2, confirming=1), timeout="2s")
         self.waits("without WAIT", scripted.Redis(forbidden=least), scripted.Redis(role="replica"))
 
-    def test_a_lone_word_before_the_host_is_tried_as_a_password_and_then_as_a_user(self) -> None:
+    def test_a_url_login_without_a_colon_is_tried_as_a_password_and_then_as_a_user_name(self) -> None:
         self.confirms(scripted.Redis(login=["word"]), login="word@")
         self.confirms(scripted.Redis(login=["word", ""]), login="word@")
         self.waits("WRONGPASS", scripted.Redis(login=["other"]), login="word@")
 
-    def test_lossy_settings_are_named(self) -> None:
+    def test_doctor_warns_about_broker_settings_and_url_options_that_can_lose_events(self) -> None:
         self.assertEqual(self.warnings(scripted.Redis(policy="volatile-lru", appendfsync="everysec", replicas=1)), "")
         for said, settings in [("appendonly", {"appendonly": 0}), ("appendfsync", {"appendfsync": "no"}),
                                ("INFO", {"forbidden": ("INFO",)}), ("WAIT", {"forbidden": ("WAIT",), "replicas": 1}),
@@ -173,7 +173,7 @@ class Nats(Answers):
         for answer in ("", "+OK", '{"stream":"S"}', '{"seq":1}'):
             self.waits("no stream takes it", scripted.Nats(answer))
 
-    def test_lossy_settings_are_named(self) -> None:
+    def test_doctor_warns_about_broker_settings_and_url_options_that_can_lose_events(self) -> None:
         def server(subject: str = "orders.>", **settings: Any) -> scripted.Nats:
             config = {"name": "S", "subjects": [subject], "storage": "file", "discard": "old", "max_msgs": -1}
             return scripted.Nats(json.dumps({"total": 1, "streams": [{"config": config | settings}]}))
@@ -202,7 +202,7 @@ class Mqtt(Answers):
         self.confirms(scripted.Mqtt(0x10))
         self.waits("No matching subscribers", scripted.Mqtt(0x10), options="no_subscriber=wait")
 
-    def test_lossy_settings_are_named(self) -> None:
+    def test_doctor_warns_about_broker_settings_and_url_options_that_can_lose_events(self) -> None:
         self.assertEqual(self.warnings(scripted.Mqtt(0)), "")
         self.assertIn("3.1.1", self.warnings(scripted.Mqtt(0), options="version=3.1.1"))
 
@@ -224,7 +224,7 @@ class Amqp(Answers):
         self.waits("RabbitMQ at", scripted.Amqp("other"))
         self.waits("NO_ROUTE", scripted.Amqp("unroutable"))
 
-    def test_lossy_settings_are_named(self) -> None:
+    def test_doctor_warns_about_broker_settings_and_url_options_that_can_lose_events(self) -> None:
         self.assertEqual(self.warnings(scripted.Amqp("ack")), "")
         self.assertIn("no queue takes", self.warnings(scripted.Amqp("ack"), options="no_subscriber=deliver"))
 
@@ -242,7 +242,7 @@ class Rocketmq(Answers):
         for code, said in [(10, "not flushed"), (11, "no replica"), (12, "not replicated")]:
             self.waits(said, scripted.Rocketmq(code))
 
-    def test_lossy_settings_are_named(self) -> None:
+    def test_doctor_warns_about_broker_settings_and_url_options_that_can_lose_events(self) -> None:
         config = "brokerRole=ASYNC_MASTER\nflushDiskType={}SYNC_FLUSH\n"
         self.assertEqual(self.warnings(scripted.Rocketmq(config=config.format(""))), "")
         self.assertIn("ASYNC_FLUSH", self.warnings(scripted.Rocketmq(config=config.format("A"))))
@@ -294,7 +294,7 @@ class Kafka(Answers):
         said = waybill("reconcile", self.store, "--against", orders, "--grace", "0s", "--send-again", "--json").stdout
         self.assertEqual([json.loads(said)[count] for count in ("arrived", "elsewhere", "sent_again")], [1, 2, 0])
 
-    def test_no_url_asks_for_less_than_all_replicas_in_sync(self) -> None:
+    def test_librdkafka_settings_that_weaken_acks_or_idempotence_are_refused(self) -> None:
         for setting in ("acks=1", "acks=0", "enable.idempotence=false"):
             self.assertFalse(self.delivers(scripted.Kafka(0), options=f"librdkafka={setting}"))
             self.assertIn("is refused", self.log)

@@ -112,7 +112,7 @@ class Sending:
         self.finish(self.relay())
         self.assertEqual((len(self.audit()), max(self.amazon.sizes)), (self.stage.count(), 10))
 
-    def test_no_header_is_lost_to_the_limit_of_ten(self):
+    def test_headers_beyond_the_limit_of_ten_attributes_arrive_packed_in_one_json_attribute(self):
         self.name = self.create(str(uuid.uuid4()))
         headers = {f"X-{at}": f"é{at}" for at in range(12)} | {"AWS.x": "1", "blank": ""}
         self.put([1], event_headers=headers | {"tenant": "acme"})
@@ -131,7 +131,7 @@ class Sending:
                          [*(("base64", body) for body in (b"AA==", b"/w==", b"77+/", b"7aCA")),
                           ("empty", b"-"), (None, b" a\r\n")])
 
-    def test_an_oversized_event_dies_alone(self):
+    def test_an_oversized_event_becomes_dead_and_the_other_events_are_delivered(self):
         self.put([0], event_payload="x" * ({"sqs": 2**20, "sns": 2**18}[self.service] - 2))
         self.put(range(1, 5))
         self.finish(self.relay(), dead=1)
@@ -148,7 +148,7 @@ class Sending:
         self.assertIn("InvalidParameterValue", self.dead()["E9"])
         self.audit()
 
-    def test_a_lost_answer_repeats_nothing_with_fifo(self):
+    def test_a_retry_after_a_lost_response_creates_no_duplicate_with_fifo(self):
         self.amazon.loses_answers = True
         self.put([7])
         relay = self.relay()
@@ -278,7 +278,7 @@ class Logins(AwsCase):
         self.finish(relay)
         self.audit()
 
-    def test_a_web_identity_is_renewed_and_outlasts_a_refusal_of_sts(self):
+    def test_web_identity_credentials_are_renewed_and_delivery_continues_when_sts_refuses_a_renewal(self):
         def assume_role(request):
             if (token := dict(parse_qsl(request.body.decode()))["WebIdentityToken"]) != "good+token":
                 return SnsBatch.error(400, "InvalidIdentityToken", f"bad: {token}")

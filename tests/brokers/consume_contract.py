@@ -32,7 +32,7 @@ class ConsumeContract:
         self.assertEqual(self.payloads(), [{"open": True}, {"open": True}, {}])
         self.assertEqual(self.stage.count("publish_status = ?", CANCELLED), 3)
 
-    def test_a_message_beyond_max_payload_is_kept_in_parts_until_there_is_room(self):
+    def test_a_message_over_max_payload_is_stored_as_dead_parts_and_can_be_reread_with_a_higher_limit(self):
         body = os.urandom(30_000)
         self.peer.write(self.topic, [Message({}, body, "image/png"), Message({}, b"1")])
         self.stage.waybill("consume", self.peer.source(self.topic, accept="any", **PATIENT), "--drain",
@@ -49,7 +49,7 @@ class ConsumeContract:
         self.stage.execute("UPDATE biz_outbox_event SET event_payload = json_set(event_payload, '$.body', '123')")
         self.assertIn("not kept whole", self.reread(accept="any", status=3).stderr)
 
-    def test_unreadable_messages_fill_a_bounded_store_and_none_comes_twice(self):
+    def test_unreadable_messages_count_against_max_events_and_are_each_stored_once(self):
         self.peer.write(self.topic, [Message({}, b"reading") for _ in range(15)])
         self.stage.waybill("consume", self.peer.source(self.topic, **PATIENT), "--drain", status=1,
                            store="sqlite:events.db?max_events=10")
@@ -57,7 +57,7 @@ class ConsumeContract:
         self.consume(self.stage)
         self.assertEqual(self.stage.count(), 15)
 
-    def test_a_cloudevent_that_came_by_another_way_first_is_no_conflict(self):
+    def test_a_cloudevent_already_stored_by_put_is_a_duplicate_and_is_dead_only_if_its_data_differs(self):
         self.stage.waybill("put", stdin='{"specversion":"1.0","id":"C1","source":"till","type":"SOLD","data":1}')
         self.peer.write(self.topic, [self.cloudevent(1, 1), self.cloudevent(1, 2)])
         self.assertIn("seen before 1, kept as dead 1", self.consume(self.stage).stderr)

@@ -117,7 +117,7 @@ class Contract:
         self.assertEqual(message.content_type, "application/cloudevents+json")
         self.assertEqual([json.loads(message.body)[name] for name in ("id", "data")], ["E1", event(1)["event_payload"]])
 
-    def test_minimal_mode_sends_the_payload_with_its_number_and_origin(self):
+    def test_minimal_mode_sends_the_payload_with_the_event_number_and_the_stores_origin_as_id(self):
         self.stage.waybill("init", "--origin", "till-7")
         self.put([1], event_headers={"tenant": "acme"})
         self.finish(self.relay(mode="minimal"))
@@ -125,7 +125,7 @@ class Contract:
         self.assertEqual((message.headers["id"], json.loads(message.body)), ("E1~till-7", event(1)["event_payload"]))
         self.assertNotIn("tenant", message.headers)
 
-    def test_each_mode_of_debezium_sends_the_payload_with_its_number(self):
+    def test_both_debezium_modes_send_the_payload_with_the_event_number_in_the_id_header(self):
         for number, (mode, unquote) in enumerate([("debezium", bytes), ("debezium-json", json.loads)]):
             with self.subTest(mode):
                 self.put([number])
@@ -149,7 +149,7 @@ class Contract:
         copy.waybill("relay", "--drain", "--to", f"{webhook.url}/?timeout=20s")
         self.assertTrue(sorted((one.headers["Content-Type"], one.body) for one in webhook.requests) == sorted(sent))
 
-    def test_an_oversized_event_dies_alone(self):
+    def test_an_oversized_event_becomes_dead_and_the_other_events_are_delivered(self):
         self.put(range(10), aggregates=30)
         self.put([10], aggregates=30, event_payload="x" * (2**20 - 2))
         self.put(range(11, 30), aggregates=30)
@@ -162,7 +162,7 @@ class Contract:
         self.assertIn("large", reason)
         self.audit(may_repeat=True)
 
-    def test_a_missing_topic_holds_up_no_other(self):
+    def test_a_missing_topic_does_not_block_events_for_other_topics(self):
         late = "late-" + self.topic
         self.put(range(3), aggregates=30, topic=late)
         self.put(range(3, 30), aggregates=30)
@@ -185,7 +185,7 @@ class Contract:
         self.finish(relay)
         self.audit(before)
 
-    def test_relay_and_consumer_outlive_a_crash(self):
+    def test_relay_and_consumer_reconnect_after_a_broker_crash_and_miss_no_event(self):
         copy, other = self.new_stage(), "other-" + self.topic
         self.peer.create(other)
         consumer = copy.run("consume", self.peer.source(other))
@@ -229,12 +229,12 @@ class Contract:
         host = self.closed_port()
         self.is_refused(f"{host}: .*[cC]onnect", host=host, connect_timeout="1s")
 
-    def test_one_host_of_two_is_enough(self):
+    def test_events_are_delivered_when_the_first_of_two_hosts_is_down(self):
         self.put(range(3))
         self.finish(self.relay(host=f"{self.closed_port()},127.0.0.1:{self.peer.port}"))
         self.audit()
 
-    def test_wrong_password(self):
+    def test_a_wrong_password_is_reported_without_being_logged_and_uses_up_no_attempt(self):
         self.is_refused(self.says_wrong_password, **self.peer.secure("waybill:hunter2"))
         self.assertNotIn("hunter2", self.stage.log())
 
@@ -275,7 +275,7 @@ class Contract:
         (self.stage.folder / "secret").write_text("waybill\n")
         self.finish(relay)
 
-    def test_there_and_back_over_tls(self):
+    def test_events_relayed_and_then_consumed_over_tls_are_unchanged(self):
         self.subscribe()
         self.put(range(20), routing_key="eu", event_headers={"tenantId": "é"})
         self.put([20], event_payload="x" * 900_000)
@@ -286,7 +286,7 @@ class Contract:
         columns = "aggregate_id, event_no, event_type, topic, routing_key, event_payload, event_headers ->> 'tenantId'"
         self.assertEqual(*(sorted(each.rows(columns), key=lambda row: row[0]) for each in (copy, self.stage)))
 
-    def test_consume_takes_each_once_and_keeps_rubbish_as_dead(self):
+    def test_consume_drops_duplicates_and_stores_an_unreadable_message_as_a_dead_event(self):
         self.subscribe()
         long = {"text": "squeeze " * 5000}  # RocketMQ's client compresses it
         structured = json.dumps({"specversion": "1.0", "id": "C3", "source": "till", "type": "SOLD", "data": 3})
@@ -332,7 +332,7 @@ class Bounded:
 class Partitioned:
     """For brokers whose clients choose a partition by the key."""
 
-    def test_a_key_has_the_partition_that_other_clients_give_it(self):
+    def test_a_key_goes_to_the_same_partition_as_with_other_client_libraries(self):
         keys = ["1", "2", "order-4711", "polygenelubricants", "é", "订单", "😀", "a😀b", "z" * 40]
         self.stage.put(event(at, key, topic=self.topic) for at, key in enumerate(keys))
         self.finish(self.relay())

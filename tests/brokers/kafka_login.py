@@ -126,7 +126,7 @@ class KafkaLogin:
                 self.assertIn(cause, said)
                 self.assertNotIn("hunter2", said)
 
-    def test_a_subscription_has_neither_tokens_nor_settings(self):
+    def test_a_subscription_url_with_token_command_or_librdkafka_options_is_refused(self):
         for option in "password_command", "token_file", "token_command", "token_url", "librdkafka", "librdkafka_file":
             with self.subTest(option):
                 said = self.stage.waybill("subscriptions", "add", "copy", "--to", self.peer.url("t", **{option: "x"}),

@@ -26,7 +26,7 @@ class KafkaPipeline:
         self.audit()
         self.assertGreater(self.largest_record_batch(), 1)
 
-    def test_pipeline_stores_nothing_behind_a_refused_record(self):
+    def test_pipeline_writes_no_later_record_of_a_key_after_the_broker_refuses_one(self):
         """E0 is the first record that its partition gets from the producer; E61 and E122 are amid others."""
         self.topic = "narrow-pipeline"
         self.peer.create(self.topic, {"max.message.bytes": "5000"})

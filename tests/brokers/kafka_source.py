@@ -63,7 +63,7 @@ class KafkaSource:
             yield
             producer.abort_transaction()
 
-    def test_aborted_records_behind_what_retention_removed_are_no_loss(self):
+    def test_aborted_records_that_follow_deleted_records_are_not_reported_as_a_loss(self):
         from kafka import TopicPartition
         self.write_to(0, range(3))
         self.drain()
@@ -80,7 +80,7 @@ class KafkaSource:
             self.stage.wait(lambda: '"lag":31' in self.stage.waybill("who", "--json").stdout)
         self.wait_for_numbers(range(30))
 
-    def test_an_operator_can_set_the_group_back(self):
+    def test_messages_read_again_after_the_group_offset_is_rewound_are_dropped_as_duplicates(self):
         from kafka import OffsetAndMetadata, TopicPartition
         self.write_to(0, range(5))
         self.drain()
@@ -88,7 +88,7 @@ class KafkaSource:
             operator.commit({TopicPartition(self.topic, 0): OffsetAndMetadata(2, "", -1)})
         self.assertRegex(self.drain(), "consumed 0 events, dropped as seen before 3, kept as dead 0$")
 
-    def test_a_forbidden_topic_stops_no_other(self):
+    def test_a_forbidden_topic_is_logged_and_the_other_topics_are_still_consumed(self):
         from kafka.admin import ACL, ACLOperation, ACLPermissionType, ResourcePattern, ResourceType
         hidden, unreadable = "hidden-" + self.topic, "unreadable-" + self.topic
         self.peer.create(unreadable)

@@ -130,7 +130,7 @@ class KafkaAsItComes(unittest.TestCase):
         self.stage.waybill("relay", "--drain", "--to", self.peer.url("{topic}", **PATIENT))
         self.assertEqual(self.stage.count("publish_status = ?", SUCCEEDED), 9)
 
-    def test_a_group_without_a_coordinator_is_named(self):
+    def test_a_consumer_group_without_a_coordinator_is_reported_in_the_log(self):
         self.peer.create("orders")
         consumer = self.stage.run("consume", self.peer.source("orders", timeout="1s", connect_timeout="20s"))
         self.stage.wait(lambda: "group 'waybill'" in self.stage.log() and "coordinator" in self.stage.log())

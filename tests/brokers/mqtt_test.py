@@ -50,7 +50,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         url = self.source(self.topic, **options)
         return (stage or self.stage).waybill("consume", url, "--count", str(count)).stderr
 
-    def test_stores_and_filters_have_sessions_of_their_own(self):
+    def test_stores_and_topic_filters_each_get_a_separate_mqtt_session_by_default(self):
         copy = self.new_stage()
         for stage, topic in (self.stage, self.topic), (copy, self.topic), (self.stage, "other"):
             self.assertNotIn("warning", self.meet(stage, topic))
@@ -60,7 +60,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
             self.take(1, stage)
             self.assertEqual(stage.rows("event_payload"), [("1",)])
 
-    def test_the_common_session_is_kept_for_the_store_whose_messages_it_has(self):
+    def test_the_shared_session_of_earlier_releases_goes_to_the_store_whose_filter_matches_its_messages(self):
         self.leave_common_session(self.topic)
         self.write_numbers([0])
         self.assertIn("had no messages for this filter", self.meet(self.new_stage(), "other"))
@@ -69,7 +69,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.take(1)
         self.assertEqual(self.numbers(), [0, 1])
 
-    def test_another_filters_message_stays_in_the_common_session(self):
+    def test_another_filters_message_in_the_legacy_shared_session_stops_consume_and_stays_on_the_broker(self):
         self.leave_common_session(self.topic, "refunds")
         self.peer.write("refunds", [Message({}, b"0")])
         self.write_numbers([1])
@@ -87,7 +87,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         self.wait_for_log("taken the session 'twice'.*client_id")
         self.assertEqual([stop(consumer) for consumer in consumers], [0, 0])
 
-    def test_a_full_store_acknowledges_exactly_what_it_has(self):
+    def test_a_consumer_whose_store_is_full_acknowledges_only_the_messages_that_it_stored(self):
         """Over TLS, because pings and single acknowledgements are written past the library."""
         options = {"client_id": "exact", **self.peer.secure()}
         self.meet(self.stage, self.topic, **options)
@@ -111,7 +111,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         message = self.peer.read(self.topic)[-1]
         self.assertEqual((message.headers, json.loads(message.body)["id"]), ({}, "E2"))
 
-    def test_minimal_messages_are_told_apart_by_sender_and_taken_once(self):
+    def test_minimal_mode_messages_are_deduplicated_per_sender_and_not_across_senders(self):
         """Two devices have the same numbers and readings, and each sends them twice."""
         payloads = [{"c": 21.5}, "text", {"waybill:datacontenttype": "image/png", "data_base64": "AP8="}]
         for version, ending, sent in ("5", "", payloads), ("3.1.1", "/{event_no}~{origin}", payloads[:2]):
@@ -133,7 +133,7 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
                                  [(origin, f"E~{at}", topic, None, payload)
                                   for origin in ("site/a", "b") for at, payload in enumerate(sent)])
 
-    def test_minimal_messages_reach_more_topics_than_have_aliases(self):
+    def test_minimal_mode_reaches_the_right_topics_when_the_brokers_topic_aliases_run_out(self):
         topics = [f"{self.topic}/{at}" for at in range(15)]  # Mosquitto has ten.
         self.peer.create(f"{self.topic}/+")
         self.stage.put(event(at, topic=topics[at % 15]) for at in range(45))
@@ -147,14 +147,14 @@ class Mqtt(Contract, SourceContract, unittest.TestCase):
         line = json.loads(report)["measures"][-1]
         self.assertTrue(40 < line["ours"] <= 60 and 200 < line["other"]["value"], line)
 
-    def test_version_3_refuses_what_it_cannot_do(self):
+    def test_options_that_need_mqtt_5_are_refused_with_version_3(self):
         for option in {"mode": "binary"}, {"no_subscriber": "wait"}:
             done = self.stage.waybill("relay", "--to", self.peer.url("t", version="3.1.1", **option), status=2)
             self.assertIn("needs MQTT 5", done.stderr)
         done = self.stage.waybill("relay", "--to", self.peer.url("t", version="3.1.1", mode="minimal"), status=2)
         self.assertIn("/{event_no}~{origin}", done.stderr)
 
-    def test_a_broker_of_version_3_is_named(self):
+    def test_a_broker_that_has_only_version_3_is_named_as_the_cause_of_a_failed_connection(self):
         def refuse(listener, answer):
             with listener.accept()[0] as client:
                 client.recv(1000)

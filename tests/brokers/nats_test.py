@@ -41,7 +41,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
     def deliver_to_subscriptions(self):
         self.stage.waybill("relay", "--drain", "--allow-destination", self.peer.url("*"))
 
-    def test_each_subject_of_a_stream_gets_its_copy(self):
+    def test_copies_of_an_event_on_several_subjects_are_deduplicated_only_if_message_id_is_set(self):
         self.peer.create("shop.>")
         urls = [self.peer.url("shop.a"), self.peer.url("shop.b"),
                 self.peer.url("shop.c", message_id="{event_no}"), self.peer.url("shop.d", message_id="{event_no}")]
@@ -62,7 +62,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.deliver_to_subscriptions()
         self.assertEqual(len(self.peer.read(self.topic)), 3)
 
-    def test_a_subscriptions_second_attempt_is_a_duplicate(self):
+    def test_a_subscriptions_retry_after_a_timeout_is_deduplicated_by_jetstream(self):
         url = self.peer.url(self.topic, timeout="1s")
         self.stage.waybill("subscriptions", "add", "a", "--to", url)
         self.put([0])
@@ -99,7 +99,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         (message,) = self.audit()
         self.assertEqual({"Status", "DESCRIPTION", "Kept"} & set(message.headers), {"Kept"})
 
-    def test_messages_that_the_library_misreads_are_taken_whole(self):
+    def test_messages_with_a_status_header_or_empty_header_values_keep_all_their_headers(self):
         self.peer.write(self.topic, [Message({"Status": "503"}, b""), Message({"a": "", "b": "2", "c": ""}, b"1")])
         self.take(2)
         self.assertEqual(self.stage.rows("event_headers"), [('{"Status":"503"}',), ('{"a":"","b":"2","c":""}',)])
@@ -149,7 +149,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
         self.write_numbers(range(3))
         self.take(3, login="reader:reader")
 
-    def test_the_limits_of_a_group_are_obeyed(self):
+    def test_all_messages_are_consumed_despite_small_limits_on_the_durable_consumer(self):
         self.peer.call(lambda streams: streams._api_request(
             f"$JS.API.CONSUMER.DURABLE.CREATE.{self.topic}.waybill", json.dumps({"stream_name": self.topic, "config": {
                 "durable_name": "waybill", "ack_policy": "explicit", "max_batch": 4, "max_bytes": 2000,
@@ -172,7 +172,7 @@ class Nats(Contract, Bounded, SourceContract, ConsumeContract, ServiceContract, 
                            store="sqlite:events.db?max_events=2")
         self.assertEqual(self.peer.group(self.topic).delivered.consumer_seq, 2)
 
-    def test_messages_stay_with_a_consumer_that_waits_for_its_store(self):
+    def test_messages_are_marked_in_progress_while_the_consumer_waits_for_room_in_the_store(self):
         self.peer.add_group(self.topic)
         self.write_numbers(range(2))
 

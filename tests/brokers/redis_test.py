@@ -20,10 +20,12 @@ class Redis(Contract, unittest.TestCase):
     uncertified_name = "other.localhost"  # libcurl rewrites 127.1 to 127.0.0.1, and resolves this name by itself.
 
     # No stream is ever missing, and Waybill does not consume from Redis.
-    test_a_missing_topic_holds_up_no_other = test_a_removed_topic_is_waited_for = None
-    test_bytes_go_from_store_to_store_to_a_webhook_unchanged = test_there_and_back_over_tls = None
-    test_consume_takes_each_once_and_keeps_rubbish_as_dead = test_consume_acknowledges_only_what_is_committed = None
-    test_relay_and_consumer_outlive_a_crash = None
+    test_a_missing_topic_does_not_block_events_for_other_topics = test_a_removed_topic_is_waited_for = None
+    test_bytes_go_from_store_to_store_to_a_webhook_unchanged = None
+    test_events_relayed_and_then_consumed_over_tls_are_unchanged = None
+    test_consume_drops_duplicates_and_stores_an_unreadable_message_as_a_dead_event = None
+    test_consume_acknowledges_only_what_is_committed = None
+    test_relay_and_consumer_reconnect_after_a_broker_crash_and_miss_no_event = None
 
     def check_native(self, message: Message) -> None:
         self.assertEqual(message.headers["ce_aggregateid"], "1")
@@ -69,9 +71,9 @@ class Redis(Contract, unittest.TestCase):
                          [("E10", None)])
         self.audit(may_repeat=True)
 
-    def test_an_oversized_event_dies_alone(self) -> None:
+    def test_an_oversized_event_becomes_dead_and_the_other_events_are_delivered(self) -> None:
         self.configure("client-query-buffer-limit", "1mb")
-        super().test_an_oversized_event_dies_alone()
+        super().test_an_oversized_event_becomes_dead_and_the_other_events_are_delivered()
 
     def test_only_the_event_above_the_string_size_limit_becomes_dead(self) -> None:
         self.configure("proto-max-bulk-len", "1mb")
@@ -113,7 +115,7 @@ class Redis(Contract, unittest.TestCase):
         self.finish(self.relay(login="sesame"))
         self.audit()
 
-    def test_a_user_needs_only_xadd_and_a_refused_stream_holds_up_no_other(self) -> None:
+    def test_a_user_needs_only_xadd_and_a_refused_stream_does_not_block_other_streams(self) -> None:
         self.peer.call("ACL SETUSER", "least", "on", ">least", "+xadd", f"~{self.topic}", "~taken")
         self.peer.call("SET", "taken", "a string")
         self.put([0], aggregates=10, topic="taken")
@@ -130,7 +132,7 @@ class Redis(Contract, unittest.TestCase):
         self.finish(relay)
         self.audit([*early, *self.peer.read("taken"), *self.peer.read("forbidden")])
 
-    def test_the_database_is_an_option_and_not_the_path(self) -> None:
+    def test_the_db_option_selects_the_database_and_a_number_as_the_url_path_is_refused(self) -> None:
         self.assertIn("STREAM?db=3", self.stage.waybill("relay", "--to", self.peer.url("3"), status=2).stderr)
         self.is_refused("DB index is out of range", db=99)
         self.finish(self.relay(db=3))
@@ -139,14 +141,14 @@ class Redis(Contract, unittest.TestCase):
     def test_consume_refuses_redis_as_a_source(self) -> None:
         self.assertIn("only a destination", self.consume(self.stage, status=2).stderr)
 
-    def test_maxlen_keeps_the_newest(self) -> None:
+    def test_maxlen_trims_the_stream_and_keeps_the_newest_entries(self) -> None:
         self.put(range(300), aggregates=300)
         self.finish(self.relay(maxlen=50))
         kept = [one.headers["ce_id"] for one in self.peer.read(self.topic)]
         self.assertLess(len(kept), 150)
         self.assertEqual(kept[-50:], [f"E{number}" for number in range(250, 300)])
 
-    def test_the_relay_outlives_a_crash(self) -> None:
+    def test_the_relay_reconnects_after_a_redis_crash_and_delivers_every_event(self) -> None:
         self.put(range(500))
         relay = self.relay("--batch", "20")
         self.stage.crash_after("E20", self.peer)
@@ -158,7 +160,7 @@ class Redis(Contract, unittest.TestCase):
         self.finish(relay)
         self.audit(may_repeat=True)
 
-    def test_memory_that_runs_out_within_a_pipeline_costs_neither_order_nor_a_duplicate(self) -> None:
+    def test_redis_running_out_of_memory_within_a_batch_causes_no_reordering_or_duplicate(self) -> None:
         self.peer = self.another_server()
         self.configure("maxmemory", self.peer.call("INFO")["used_memory"] + 1_000_000)
         self.put(range(600), aggregates=50, event_payload="x" * 5000)
@@ -215,7 +217,7 @@ class Redis(Contract, unittest.TestCase):
         self.peer = replica
         self.audit(may_repeat=True)
 
-    def test_a_preset_needs_neither_a_replica_nor_more_rights(self) -> None:
+    def test_the_production_preset_delivers_without_replicas_and_with_only_the_xadd_right(self) -> None:
         self.stage.waybill("rules", "preset=production")
         self.peer.call("ACL SETUSER", "writer", "on", "nopass", "+xadd", f"~{self.topic}")
         for number, login in enumerate(("", "writer")):
@@ -234,11 +236,11 @@ class Redis(Contract, unittest.TestCase):
         self.finish(relay)
         self.audit(may_repeat=True)
 
-    def test_no_copies_pile_up_while_replicas_are_missing(self) -> None:
+    def test_nothing_is_written_to_the_stream_while_required_replicas_are_missing(self) -> None:
         self.is_refused("only 0 of 1 replicas", replicas=1, connect_timeout="1s")
         self.assertEqual(self.peer.read(self.topic), [])
 
-    def test_a_stream_of_another_node_of_a_cluster_waits(self) -> None:
+    def test_a_moved_reply_from_the_wrong_cluster_node_is_reported_and_uses_up_no_attempt(self) -> None:
         self.peer, other = self.another_server(in_cluster=True), self.another_server(in_cluster=True)
         self.peer.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         other.call("CLUSTER", "MEET", "127.0.0.1", self.peer.port, self.peer.port + 2)

@@ -97,7 +97,7 @@ class ServiceContract:
         self.assertNotIn("events", self.run_file("--reread", "--store", "other"))
         self.assertEqual(self.numbers(), [0, 1])
 
-    def test_a_source_that_hangs_is_not_ready(self):
+    def test_readyz_answers_503_while_the_consumer_is_blocked_on_its_output(self):
         self.write_long_messages(3)
         consumer = self.start_printing(timeout="500ms", connect_timeout="500ms")
         self.stage.wait(lambda: self.stage.get("/readyz") == (503, "it has waited for the receiver of its events or "
@@ -107,7 +107,7 @@ class ServiceContract:
         self.stage.wait(lambda: self.stage.get("/readyz")[0] == 200)
         self.assertEqual(stop(consumer), 0)
 
-    def test_a_closed_pipe_ends_the_inbox_and_loses_nothing(self):
+    def test_consume_with_inbox_exits_when_stdout_is_closed_and_the_next_run_gets_the_message(self):
         self.peer.add_group(self.topic, ack_wait=0.2)
         consumer = self.start_printing()
         consumer.stdout.close()
@@ -117,7 +117,7 @@ class ServiceContract:
         again = self.consume(self.stage, "--inbox", "test", "--count", "1", accept="any")
         self.assertEqual(json.loads(again.stdout)["data"], 7)
 
-    def test_sighup_takes_a_changed_file_and_refuses_a_wrong_one(self):
+    def test_sighup_reloads_a_changed_configuration_and_keeps_the_old_one_if_the_new_one_is_invalid(self):
         self.peer.create(added := self.topic + "-2")
         self.peer.write(added, [Message({}, b"1")])
         first = STORE + source(self.source_url())
@@ -166,7 +166,7 @@ class ServiceContract:
                 self.configure(text)
                 self.assertRegex(self.run_file("--check", status=2), pattern)
 
-    def test_the_manuals_program_relays_from_a_source(self):
+    def test_the_example_program_of_the_consuming_docs_prints_a_message_from_the_broker(self):
         if not (program := os.environ.get("WAYBILL_SOURCE_EXAMPLE")):
             self.skipTest("WAYBILL_SOURCE_EXAMPLE does not name the program of docs/concepts/consuming.md")
         self.write_numbers([7])

@@ -56,7 +56,7 @@ class SourceContract:
         got = self.numbers() if self.peer.has_positions else list(dict.fromkeys(self.numbers()))
         self.assertEqual(got, list(numbers), self.stage.log())
 
-    def test_source_keeps_its_position_from_its_first_connection_on(self):
+    def test_source_gets_the_messages_published_between_its_first_run_and_the_next(self):
         self.consume(self.stage, accept="any", **self.only_new)
         self.write_numbers(range(5))
         self.consume(self.stage, accept="any", **self.only_new)
@@ -103,7 +103,7 @@ class SourceContract:
         self.peer.create(self.topic)
         self.write_numbers(numbers)
 
-    def test_source_that_is_silent_is_named(self):
+    def test_source_whose_broker_freezes_is_reported_as_down_and_resumes_afterwards(self):
         consumer = self.start_consumer(words=LISTEN, timeout="1s", connect_timeout="3s")
         self.wait_for_log("consuming")
         before = len(self.stage.log())
@@ -157,7 +157,7 @@ class SourceContract:
         self.stage.wait(lambda: not self.gauge("lag_messages"))
         self.assertEqual(stop(consumer), 0)
 
-    def test_source_gives_an_event_for_any_message(self):
+    def test_source_with_accept_any_stores_json_binary_and_empty_messages_as_events(self):
         self.subscribe()
         binary = bytes(range(256))
         messages = [Message({"tenant": "eu"}, b'{"open":true}'), Message({"tenant": "eu"}, b'{"open":true}'),

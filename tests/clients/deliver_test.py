@@ -113,7 +113,7 @@ class Deliver(unittest.TestCase):
         for store in (":memory:", "sqlite:///:memory:", "memory:", "file:memorydb_default?mode=memory&cache=shared"):
             self.assertIn("give the test a file", self.error(store))
 
-    def test_an_error_has_the_programs_message(self) -> None:
+    def test_an_error_includes_the_exit_status_and_message_of_the_waybill_program(self) -> None:
         self.assertRegex(self.error(self.folder / "none.db"), r"failed with status 1\n.*none.db' does not exist")
         add(self.url, "E1", binary("!"))
         self.assertRegex(self.error(self.url), r"failed with status 3\n(.*is not base64\n)+.*1 event died")
@@ -126,7 +126,7 @@ class Deliver(unittest.TestCase):
             self.assertIn("within 500 ms; commit the test's transaction", self.error(self.url, timeout_ms=500))
         self.assertEqual(self.numbers(self.url), ["E1"])
 
-    def test_the_time_out_holds_when_a_wrapper_leaves_a_child(self) -> None:
+    def test_the_time_out_fires_even_if_a_wrapper_script_leaves_a_child_process_running(self) -> None:
         # The child lives as long as this test's folder, so a call that waited for it would never return.
         wrapper = self.script("wrapper", '(while [ -e "$0" ]; do sleep 0.1; done) & wait')
         self.assertIn("did not end within 300 ms", self.error(self.url, program=wrapper, timeout_ms=300))

@@ -94,7 +94,7 @@ class GaleraNodes(OnCluster):
         self.assertEqual(relays.judge.verdict(range(events), most_repeated=0), [])
         self.assertEqual(self.cluster.ask(STANDING), [[(2, 0, events)]] * 3)
 
-    def test_a_relay_that_loses_every_claim_settles_what_it_has_delivered_and_logs_no_error(self):
+    def test_a_relay_whose_claims_keep_conflicting_still_acknowledges_its_deliveries_and_logs_no_error(self):
         EVENTS.put(store_of(self.here), range(2))
         self.here.sql("CREATE TABLE losses (n INT) ENGINE=MEMORY",  # which no rollback empties
                       "CREATE TRIGGER loses BEFORE UPDATE ON biz_outbox_event FOR EACH ROW IF NEW.event_no = 'E1' THEN "
@@ -133,12 +133,12 @@ class GaleraNodes(OnCluster):
             table="debezium", preset="production")
         self.assertEqual(waybill("relay", url, "--to", "stdout:", "--drain").stdout.count("\n"), 500)
 
-    def test_init_takes_over_from_one_that_was_killed(self):
+    def test_init_takes_over_the_lease_left_by_a_killed_init(self):
         self.here.sql("REPLACE INTO waybill_note (name, value) VALUES ('init lease', '17')")
         waybill("init", store_of(self.there))
         self.assertEqual(self.there.sql("SELECT value FROM waybill_note WHERE name = 'init lease'"), [("",)])
 
-    def test_doctor_knows_the_cluster_and_says_what_to_set(self):
+    def test_doctor_reports_the_galera_state_and_advises_on_unsafe_wsrep_settings(self):
         node = self.here
         self.assert_finding(node, "cluster", "ok", "of size 3; this node is Synced")
         self.assert_finding(node, "cluster-conflicts", "ok", "rolled back for other nodes")
@@ -156,7 +156,7 @@ class GaleraNodes(OnCluster):
         self.assert_finding(node, "cluster", "warning", "pc.ignore_sb=false")
         self.follow(node, "cluster")
 
-    def test_a_node_that_is_cut_off_says_so(self):
+    def test_a_node_that_is_cut_off_from_the_majority_is_reported_by_doctor_and_refuses_put(self):
         with self.cluster.cut_off(self.there):
             self.assert_finding(self.there, "open", "error", "cut off from the majority")
             EVENTS.put(store_of(self.there), [1], status=1)
@@ -173,7 +173,7 @@ class GaleraWithBinlog(Galera):
 class GaleraSource(OnCluster):
     kind = GaleraWithBinlog
 
-    def test_a_source_repeats_a_write_of_its_position_that_the_cluster_rolls_back(self):
+    def test_a_log_source_retries_saving_its_position_after_a_galera_conflict(self):
         node = self.cluster.nodes[0]
         source = changed(node.socket_url, table="biz_outbox_event")
 
@@ -208,7 +208,7 @@ class Promotion(OnCluster):
             raise unittest.SkipTest
         super().setUpClass()
 
-    def test_doctor_knows_primary_and_replica(self):
+    def test_doctor_reports_the_replication_role_and_unsafe_settings_of_primary_and_replica(self):
         primary, replica = self.cluster.primary, self.cluster.replica
         self.assert_finding(primary, "replication", "ok", "for a replica; connected: 1")
         wait_until("the tables", lambda: "replication" in findings(replica))

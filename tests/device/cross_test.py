@@ -77,7 +77,7 @@ class Cross(unittest.TestCase):
         self.assert_all(delivered)
         self.assertEqual({one["time"][:4] for one in delivered}, {"2039"})
 
-    def test_a_file_of_3_gb_gets_its_high_water_mark(self):
+    def test_a_store_file_of_3_gb_still_gets_its_data_loss_detection_file(self):
         mark = self.rig.folder / "device.db-mark"
         mark.unlink(missing_ok=True)
         os.truncate(self.rig.folder / "device.db", 3 << 30)

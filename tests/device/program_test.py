@@ -23,7 +23,7 @@ class DeviceProgram(unittest.TestCase):
         for verb in verbs:
             self.assertIn("--store", subprocess.check_output([WAYBILL, verb, "--help"], text=True))
 
-    def test_exceptions_reach_their_handlers(self):
+    def test_exceptions_are_still_caught_and_give_an_error_message_and_exit_status(self):
         with Rig() as rig:
             self.assertIn("unknown flag", rig.waybill("list", "--nothing", status=2).stderr)
             self.assertIn("nowhere", rig.waybill("relay", "--to", "nowhere:", status=2).stderr)

@@ -102,7 +102,7 @@ class Export(unittest.TestCase):
         self.assertAlmostEqual(starts[0] / 1e9, self.world.folder.stat().st_mtime, delta=600)
         self.assertTrue(all(span.end_time_unix_nano > span.start_time_unix_nano for span in spans))
 
-    def test_every_event_has_one_trace_whatever_its_context(self):
+    def test_an_event_with_a_missing_or_invalid_traceparent_gets_its_own_trace_and_a_valid_one_is_kept(self):
         bad = [TRACEPARENT.upper(), TRACEPARENT + "-more", "ff" + TRACEPARENT[2:], TRACEPARENT[:-1], 7,
                TRACEPARENT.replace(TRACE, "0" * 32), TRACEPARENT.replace(PARENT, "0" * 16)]
         self.put(*(event(at, event_headers={"traceparent": text}) for at, text in enumerate(bad)), event("none"),
@@ -151,7 +151,7 @@ class Export(unittest.TestCase):
         self.assertEqual(len(ages.bucket_counts), len(ages.explicit_bounds) + 1)
         self.assertEqual(self.receiver.spans(), [])
 
-    def test_serve_exports_while_it_runs_as_the_environment_says(self):
+    def test_serve_exports_spans_and_metrics_while_running_as_configured_by_otel_variables(self):
         server = self.start("serve", "--listen", "0", "--otlp", "env", OTEL_SERVICE_NAME="shop",
                             OTEL_EXPORTER_OTLP_ENDPOINT=self.receiver.url + "/", OTEL_RESOURCE_ATTRIBUTES="zone=a%2Cb",
                             OTEL_EXPORTER_OTLP_HEADERS="a=b, Authorization=Basic%20a2V5==",
@@ -182,7 +182,7 @@ class Export(unittest.TestCase):
         self.receiver.may_answer.clear()
         self.assertIn("spans dropped: 1;", self.put(event(1), OTEL_EXPORTER_OTLP_TIMEOUT="").stderr)
 
-    def test_a_busy_collector_gets_the_same_request_again_and_one_that_refuses_does_not(self):
+    def test_an_export_is_retried_after_a_503_from_the_collector_but_not_after_a_400(self):
         self.receiver.answers = [503, 400]
         relay = self.start("relay", "--to", "stdout:", OTEL_BSP_SCHEDULE_DELAY="50", OTEL_METRICS_EXPORTER="none")
         self.world.put([event(1)])
@@ -196,7 +196,7 @@ class Export(unittest.TestCase):
         self.receiver.answers = [Reply(200, '{"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}')]
         self.assertIn("too old", self.put(event(3)).stderr)
 
-    def test_nothing_is_sent_unasked_or_with_bad_settings(self):
+    def test_nothing_is_exported_when_otlp_is_off_or_its_url_is_invalid(self):
         self.environment["OTEL_EXPORTER_OTLP_ENDPOINT"] = self.receiver.url
         self.put(event(1), WAYBILL_OTLP="")
         self.put(event(2), OTEL_SDK_DISABLED="true")
@@ -204,7 +204,7 @@ class Export(unittest.TestCase):
             self.drain(WAYBILL_CHECK="true", status=2, **bad)
         self.assertEqual(self.receiver.requests, [])
 
-    def test_the_export_needs_a_readable_file_of_authorities(self):
+    def test_an_unreadable_ca_file_fails_the_export_instead_of_falling_back_to_the_system_cas(self):
         certificate, key = new_certificate(self.world.folder, "localhost")
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(certificate, key)

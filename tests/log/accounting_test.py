@@ -40,7 +40,7 @@ class Renames(ShardCase):
         self.expect([4], table="sales", layout="debezium")
 
     @only_on("mariadb", "mysql9")
-    def test_online_migrations_repeat_nothing(self):
+    def test_table_swaps_by_gh_ost_or_pt_online_schema_change_send_no_row_twice(self):
         """These are the swaps of pt-online-schema-change and gh-ost. The original may get copies afterwards."""
         db = f"`{self.database}`"
         swaps = ([f"RENAME TABLE {db}.`shop` TO {db}.`_old`, {db}.`_new` TO {db}.`shop`"],

@@ -67,7 +67,7 @@ class Binlog(Case):
         self.assertIn("ROLLBACK TO `here`", [event[-1] for event in self.sql(f"SHOW BINLOG EVENTS IN '{file}'")])
         self.assertEqual(self.drained(), [1, 2])
 
-    def test_compressed_transactions_rotation_and_no_checksums(self):
+    def test_rows_are_delivered_across_binlog_compression_rotation_and_disabled_checksums(self):
         self.drain()
         if IS_MARIADB:
             self.set_globally("log_bin_compress", 1)
@@ -208,7 +208,7 @@ class Binlog(Case):
         self.assertEqual([(one["event_type"], one["aggregate_type"]) for one in self.drain()], [("Paid", "Order")])
 
     @only_on("mysql9")
-    def test_relay_stops_at_a_rename_that_is_logged_before_it_is_visible(self):
+    def test_relay_stops_at_a_table_rename_that_reaches_the_binlog_before_it_is_committed(self):
         # The server then sends each statement to its readers half a second before it commits.
         self.set_globally("sync_binlog", 0)
         self.set_globally("binlog_group_commit_sync_delay", 500_000)
@@ -241,7 +241,7 @@ class Binlog(Case):
             self.sql("ALTER TABLE outboxevent MODIFY type varchar(255) CHARACTER SET utf8mb4")
         self.assertEqual([one["event_type"] for one in self.drain()], ["Größe €"] * 2)
 
-    def test_doctors_statements_are_all_that_an_account_needs(self):
+    def test_the_statements_that_doctor_advises_are_enough_for_an_account_to_follow_the_binlog(self):
         name = self.database
         self.sql.each(f"CREATE USER {name} IDENTIFIED BY 'secret'", f"GRANT SELECT ON outboxevent TO {name}")
         self.insert([1])

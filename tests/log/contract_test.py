@@ -40,7 +40,7 @@ class Source(Case):
             self.assertEqual(self.drained(store, slot=store[:6]), [])
             self.assertIn("seen before 0", self.said)
 
-    def test_existing_skip_keeps_the_position_from_the_first_start_on(self):
+    def test_existing_skip_skips_only_the_rows_from_before_the_first_start(self):
         self.insert([1])
         self.assertEqual(self.drained(existing="skip"), [])
         self.insert([2])
@@ -75,7 +75,7 @@ class Source(Case):
         self.assertEqual(sorted(self.drained()), list(range(301)))
         self.assertIn("seen before 0", self.said)
 
-    def test_kill_right_after_the_first_read_does_not_repeat_it(self):
+    def test_a_source_killed_right_after_the_initial_table_read_resumes_from_the_log(self):
         self.insert([1])
         consumer = self.start("consume", self.url(), "--store", FILE)
         self.wait(lambda: self.stored() == [1])
@@ -115,7 +115,7 @@ class Source(Case):
         self.insert(range(3))
         self.wait_for(range(3))
 
-    def test_server_that_is_silent_or_killed_is_named_and_waited_for(self):
+    def test_a_frozen_or_killed_server_is_reported_and_delivery_resumes_when_it_is_back(self):
         self.use(new_server(self.stack).start())
         relay = self.start_relay(FILE, timeout="2s")
         self.wait_for_log("consuming")
@@ -170,14 +170,14 @@ class Source(Case):
         self.assertEqual(self.arrived, [1, 2])
         self.assertNotIn("may be lost", self.log())
 
-    def test_relay_runs_the_sources_of_its_file_only_when_asked(self):
+    def test_relay_reads_the_sources_in_its_configuration_file_only_with_the_sources_flag(self):
         (self.folder / "waybill.toml").write_text(f'[[source]]\nurl = "{self.url()}"\n')
         self.insert([1])
         self.assertEqual(self.drain(FILE, "--config", "waybill.toml"), [])
         self.assertEqual(len(self.drain(FILE, "--config", "waybill.toml", "--sources")), 1)
         self.assertIn("log-rights", self.waybill("doctor", "--config", "waybill.toml", status=None).stdout)
 
-    def test_position_of_another_server_is_refused(self):
+    def test_a_position_saved_for_another_server_is_refused_until_consume_adopt_is_run(self):
         self.insert([1])
         self.drain()
         if KIND == "postgres":  # The servers of the tests are copies of one cluster.
@@ -269,7 +269,7 @@ class StraightThrough(Case):
         self.assertEqual({*self.arrived, *rest}, set(range(200)))
         self.assertLess(len(self.arrived) + len(rest), 215)
 
-    def test_listed_store_in_memory_delivers_and_shows_its_source_in_the_metrics(self):
+    def test_a_memory_store_in_the_configuration_file_delivers_and_shows_its_source_in_the_metrics(self):
         (self.folder / "waybill.toml").write_text(
             f'[[store]]\nname = "shop"\nurl = "memory:"\n[[store.source]]\nurl = "{self.url()}"\n')
         self.insert([1])
@@ -284,7 +284,7 @@ class StraightThrough(Case):
 
         self.wait(has_all)
 
-    def test_consume_refuses_a_store_that_nobody_delivers_from(self):
+    def test_consume_refuses_a_memory_store_and_suggests_relay_from(self):
         self.assertIn("relay --from", self.waybill("consume", self.url(), "--store", MEMORY, status=2).stderr)
 
 

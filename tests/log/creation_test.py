@@ -67,12 +67,12 @@ class Creation(Case):
     def store(self, table: str | None = None, **options: str) -> list[str]:
         return ["--store", self.url(table=table, timeout="120s", **options)]
 
-    def test_sources_create_the_table_of_positions(self) -> None:
+    def test_sources_that_create_the_position_table_concurrently_all_succeed(self) -> None:
         self.assertEqual(self.race(*map(self.source, "abc")), [0, 0, 0], self.log())
         self.assertEqual(self.sql("SELECT slot FROM waybill_log_position ORDER BY slot"), [("a",), ("b",), ("c",)])
 
     @only_on("mysql9")
-    def test_sources_outlast_a_deadlock_over_the_table_of_positions(self) -> None:
+    def test_sources_that_deadlock_while_creating_the_position_table_all_succeed(self) -> None:
         self.assertEqual(self.race_for_table("waybill_log_position", *map(self.source, "abc")), [0, 0, 0], self.log())
         self.assertEqual(self.sql("SELECT slot FROM waybill_log_position ORDER BY slot"), [("a",), ("b",), ("c",)])
 
@@ -84,7 +84,7 @@ class Creation(Case):
         self.assertEqual(self.sql("SELECT * FROM biz_outbox_event"), [])
 
     @only_on("postgres")
-    def test_publication_belongs_to_the_first_source_that_creates_it(self) -> None:
+    def test_when_sources_race_to_create_one_publication_the_first_becomes_its_owner(self) -> None:
         self.drain()
         self.sql("CREATE TABLE other (LIKE outboxevent INCLUDING ALL)")
         statuses = self.race(self.source("a", publication="shared"), self.source("b", publication="shared"),

@@ -54,7 +54,7 @@ class Health(Case):
         self.wait(lambda: self.metric(port, "waybill_source_up") == 1, "the source to be up")
         self.wait(lambda: self.metric(port, "waybill_source_lag_seconds") == 0, "no lag")
 
-    def test_source_that_nobody_reads_is_named_until_it_is_read_or_forgotten(self):
+    def test_check_warns_about_a_source_that_no_relay_reads_until_it_is_read_again_or_forgotten(self):
         relay, port = self.watched_relay(FILE)
         self.insert([1])
         self.wait_for([1])
@@ -75,7 +75,7 @@ class Health(Case):
         self.assertNotIn("sources", self.stats())
         self.waybill("consume", "--store", FILE, "--forget", name, status=2)
 
-    def test_source_of_the_file_that_has_never_run_is_named_and_a_wrong_url_is_not_remembered(self):
+    def test_check_warns_about_a_configured_source_that_never_ran_but_not_about_a_url_that_failed(self):
         (self.folder / "w.toml").write_text(f'store = "{FILE}"\n[[source]]\nurl = "{self.url()}"\n')
         self.await_verdict(("--config", "w.toml"), 1, "source .* is not read")
         self.sql("DROP TABLE outboxevent")

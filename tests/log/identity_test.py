@@ -47,7 +47,7 @@ class Identity(ShardCase):
         self.assertEqual(len({event["event_no"] for event in events}), 100)
         self.assertEqual([sql("SELECT id FROM shop") for sql in sessions], [[], []])
 
-    def test_inbox_passes_equal_ids_of_two_shards(self):
+    def test_the_inbox_does_not_treat_equal_ids_from_two_shards_as_duplicates(self):
         self.create("shop_1", "shop_2")
         self.write("shop_1", [1])
         self.write("shop_2", [1], plus=1)

@@ -83,21 +83,21 @@ class Rotation(Case):
         self.wait(self.answers("/readyz", 200), "the relay to be ready again")
         self.stop(relay)
 
-    def test_store_follows_its_password_file(self) -> None:
+    def test_a_store_rereads_its_password_file_when_the_password_changes(self) -> None:
         self.waybill("init", "--store", self.login)
         self.rotate_under("--store", self.login)
 
-    def test_source_follows_its_password_file(self) -> None:
+    def test_a_source_rereads_its_password_file_when_the_password_changes(self) -> None:
         self.rotate_under("--from", self.login, "--store", FILE)
 
-    def test_source_without_a_store_follows_its_password_file(self) -> None:
+    def test_a_source_with_a_memory_store_rereads_its_password_file_when_the_password_changes(self) -> None:
         self.rotate_under("--from", self.login, "--store", "memory:")
 
-    def test_store_follows_its_password_command(self) -> None:
+    def test_a_store_reruns_its_password_command_when_the_password_changes(self) -> None:
         self.waybill("init", "--store", self.login)
         self.rotate_under("--store", self.url(self.user, password_command="cat password"))
 
-    def test_source_follows_its_password_command(self) -> None:
+    def test_a_source_reruns_its_password_command_when_the_password_changes(self) -> None:
         self.rotate_under("--from", self.url(self.user, password_command="cat password"), "--store", FILE)
 
 
@@ -156,7 +156,7 @@ class MysqlTls(Connecting):
         self.check(self.url(tls="verify"), "TLS failed")
 
     @only_on("mariadb")
-    def test_certificate_requires_tls_unless_the_url_says_otherwise(self) -> None:
+    def test_a_ca_or_client_certificate_in_the_url_requires_tls_unless_tls_is_set_to_preferred(self) -> None:
         certificate, key = new_certificate(self.folder, "client")
         self.use(new_server(self.stack, "--skip-ssl").start())
         for url in self.url(tls_ca=certificate), self.url(client_cert_file=certificate, client_key_file=key):
@@ -184,17 +184,17 @@ class MysqlTls(Connecting):
 
 @only_on("postgres")
 class PostgresTls(Connecting):
-    def test_system_authorities_demand_tls_wherever_they_are_named(self) -> None:
+    def test_sslrootcert_system_requires_tls_whether_set_by_url_variable_or_service_file(self) -> None:
         (self.folder / "services").write_text("[shop]\nsslrootcert=system\n")
         self.check(self.url(sslrootcert="system"), "SSL was required")
         self.check(self.url(), "SSL was required", PGSSLROOTCERT="system")
         self.check(self.url(service="shop"), "SSL was required", PGSERVICEFILE="services")
         self.check(self.url(sslrootcert="system"), "weak", PGSSLMODE="require")
 
-    def test_variable_of_a_newer_libpq_is_not_ignored(self) -> None:
+    def test_the_variable_pgrequireauth_is_enforced_or_refused_but_never_ignored(self) -> None:
         self.check(self.url(), "PGREQUIREAUTH|requirement", PGREQUIREAUTH="scram-sha-256")
 
-    def test_certificate_is_checked_as_the_url_asks(self) -> None:
+    def test_the_server_certificate_is_verified_according_to_sslmode_and_sslrootcert(self) -> None:
         server = new_server(self.stack).start()
         server.stop()
         certificate, key = new_certificate(server.folder / "data", "localhost")

@@ -82,7 +82,7 @@ class Mapping(Case):
         self.waybill("consume", store, "--store", FILE, "--remove")
         self.assertEqual(polled(), ["E4"])
 
-    def test_delayed_event_waits_in_the_store(self):
+    def test_a_row_with_a_future_due_time_is_stored_but_not_delivered_yet(self):
         self.waybill("init", "--store", self.url(table=None))
         self.drain(table=None)
         self.sql("INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
@@ -145,14 +145,14 @@ class Mapping(Case):
         dead = self.waybill("list", "--store", FILE, "--status", "dead", "--json").stdout.splitlines()
         self.assertEqual(["event_version is not a 32-bit whole number" in line for line in dead], [True] * 3)
 
-    def test_key_that_comes_again_after_truncate_is_another_event(self):
+    def test_a_primary_key_reused_after_truncate_gives_a_new_event_number(self):
         self.sql("CREATE TABLE shop (id integer PRIMARY KEY, body text)")
         self.configure('name = "shop"\ncolumns = {event_payload = "body"}')
         self.follow()
         self.sql.each("INSERT INTO shop VALUES (1, '{}')", "TRUNCATE TABLE shop", "INSERT INTO shop VALUES (1, '{}')")
         self.assertRegex(" ".join(event["event_no"] for event in self.follow()), r"^shop:1 shop:1@\d+$")
 
-    def test_table_may_have_a_keyword_for_its_name_and_be_truncated_in_a_comment_that_mysql_runs(self):
+    def test_truncate_is_noticed_for_a_table_named_by_a_keyword_and_inside_a_mysql_executable_comment(self):
         name = '"delayed"' if IS_POSTGRES else "`delayed`"
         self.sql(f"CREATE TABLE {name} (id integer PRIMARY KEY, body text)")
         self.configure('name = "delayed"\ncolumns = {event_payload = "body"}')

@@ -43,7 +43,7 @@ class Members(ShardCase):
         self.move("shop_february", "id = 2")
         self.expect([], says="shop_february are not sent", **SHARDS)
 
-    def test_own_tables_and_new_rows_of_select_which_rows_of_an_ambiguous_table_are_sent(self):
+    def test_the_options_own_tables_and_new_rows_of_send_all_or_only_new_rows_of_a_table_with_copied_rows(self):
         self.move("shop_all", "id < 3")
         self.create("shop_new")
         self.sql("INSERT INTO shop_new SELECT * FROM shop_1")
@@ -57,7 +57,7 @@ class Members(ShardCase):
         self.assertEqual(self.drained(MEMORY, slot="memory", **SHARDS), [5, 6])
         self.assertNotIn("warning", self.said)
 
-    def test_history_table_that_appears_within_a_gap_is_not_read(self):
+    def test_a_history_table_created_during_a_gap_in_the_log_is_not_sent_but_a_new_shard_is(self):
         self.move("shop_history", "id < 3")
         self.create("shop_3")
         self.write("shop_3", [4])
@@ -67,14 +67,14 @@ class Members(ShardCase):
             self.assertFalse({1, 2} & sent)
             self.assertIn("shop_history are not sent", self.said)
 
-    def test_rows_from_before_a_table_matched_are_not_sent(self):
+    def test_old_rows_of_a_table_that_is_renamed_into_the_pattern_are_not_sent(self):
         self.create("archive")
         self.write("archive", [7])
         self.sql("ALTER TABLE archive RENAME TO shop_archive")
         self.write("shop_2", [4])
         self.expect([4], says="shop_archive.*not sent.*other_tables=", **SHARDS)
 
-    def test_dropped_scratch_table_stops_nothing_and_a_dropped_shard_loses_nothing(self):
+    def test_a_dropped_scratch_table_is_ignored_and_the_rows_of_a_dropped_shard_are_still_delivered(self):
         self.sql.each("CREATE TABLE shop_scratch (n integer PRIMARY KEY)", "INSERT INTO shop_scratch VALUES (1)",
                       "DROP TABLE shop_scratch", "BEGIN")
         self.create("shop_3")
@@ -115,7 +115,7 @@ class Times(ShardCase):
             'columns = {event_payload = "body", create_time = "made"}')
         return [event["event_payload"] for event in self.drain(FILE, "--config", "source.toml", "--sources")]
 
-    def test_a_new_table_whose_first_row_is_older_than_the_table_is_not_sent_unasked(self):
+    def test_a_new_table_whose_first_row_predates_the_table_is_reported_and_not_sent(self):
         now = "extract(epoch FROM now())" if IS_POSTGRES else "unix_timestamp()"
         for table, key, age, sent in ("shop_1", 1, 0, [1]), ("shop_2", 2, 0, [2]), ("shop_old", 3, 86400, []):
             self.sql.each(f"CREATE TABLE {table} (id bigint PRIMARY KEY, body text, made bigint)",

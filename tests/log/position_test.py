@@ -37,7 +37,7 @@ class Position(Case):
         self.waybill("consume", self.url(position_file="notes"), "--store", FILE, "--remove", status=2)
         self.assertEqual((self.folder / "notes").read_text(), "buy milk\n")
 
-    def test_another_store_is_refused_until_it_adopts_the_log(self):
+    def test_a_second_store_cannot_follow_the_same_log_until_consume_adopt_is_run(self):
         other = "sqlite:other.db"
         self.waybill("init", "--store", other)
         self.insert([1])
@@ -181,7 +181,7 @@ class Position(Case):
         self.consume(MEMORY, "--seek", "somewhere'", status=2)
         self.assertIn("is no place", self.said)
 
-    def test_source_begins_at_a_time(self):
+    def test_seeking_to_a_time_delivers_only_the_rows_written_since_then(self):
         self.sql("CREATE TABLE shop (id integer PRIMARY KEY, body text, at bigint)")
         self.configure('name = "shop"\ncolumns = {event_payload = "body", create_time = "at"}')
         for key in 1, 2:

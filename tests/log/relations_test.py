@@ -96,7 +96,7 @@ class Children(Case):
         self.assert_delivers([3])
         self.assertNotIn("own_tables=", self.said)
 
-    def test_backup_that_fits_the_pattern_and_is_gone_again_is_not_sent(self):
+    def test_rows_of_a_dropped_backup_table_that_matched_the_table_pattern_are_not_sent(self):
         self.publish()
         self.sql(row(1))
         self.assert_delivers([1], tables="outbox*")

@@ -151,7 +151,7 @@ class Rows(Case):
         self.assertEqual(self.take_in(), {"deleted": "cancelled", "kept": "pending"})
 
     @only_on("mariadb", "mysql9")
-    def test_delete_is_not_forgotten_at_a_restart_however_many_events_wait(self):
+    def test_deleting_the_last_of_2000_scheduled_rows_between_two_runs_cancels_its_event(self):
         """The source compares 250 events at a time with their rows, and knows the 1,000 that are due next."""
         self.take_in()
         self.sql("INSERT INTO jobs (number, body, due) VALUES " +

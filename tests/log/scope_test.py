@@ -67,7 +67,7 @@ class Floor(ShardCase):
         self.assertEqual(self.drained(FILE, slot="sqlite", existing="skip"), [1, 2, 3])
 
     @only_on("mariadb", "mysql9")
-    def test_gap_stops_the_source_once_a_new_key_has_come_below_the_skipped_ones(self):
+    def test_with_existing_skip_a_log_gap_stops_the_source_if_new_keys_have_been_below_the_skipped_keys(self):
         self.create("shop")
         self.write("shop", [50])
         self.expect([], existing="skip", **ONE)
@@ -78,7 +78,7 @@ class Floor(ShardCase):
         self.expect([], says="--seek table", status=1, existing="skip", **ONE)
 
     @only_on("mariadb", "mysql9")
-    def test_gap_stops_the_source_at_a_new_row_among_the_skipped_keys(self):
+    def test_with_existing_skip_a_log_gap_stops_the_source_if_a_newer_row_has_a_key_in_the_skipped_range(self):
         self.sql.each("CREATE TABLE shop (id bigint PRIMARY KEY, body text, made bigint)",
                       "INSERT INTO shop VALUES (50, '1', unix_timestamp() - 60)")
         (self.folder / "source.toml").write_text(
@@ -126,7 +126,7 @@ class NewShard(ShardCase):
         for store in BOTH:
             self.sql(f"ALTER PUBLICATION {store[:6]} ADD TABLE shop_2")
 
-    def test_open_transactions_hold_up_no_other_shard(self):
+    def test_open_transactions_do_not_delay_the_rows_of_other_shards(self):
         unrelated, early = self.session(), self.session()
         self.create("shop_2", "shop_3")
         unrelated("BEGIN")
@@ -143,7 +143,7 @@ class NewShard(ShardCase):
         self.expect([], **SHARDS)
 
     @only_on("postgres")
-    def test_shard_that_is_published_as_it_is_created_has_no_gap(self):
+    def test_a_shard_created_and_published_in_one_transaction_misses_no_row(self):
         self.sql("BEGIN")
         self.create("shop_2")
         self.publish()

@@ -22,7 +22,7 @@ class Slot(Case):
         self.waybill("consume", self.url(), "--store", FILE, "--remove")
         self.assertEqual((self.slots(), self.sql("SELECT last_value FROM tries")), ([], [(4,)]))
 
-    def test_removing_the_source_leaves_nothing(self):
+    def test_removing_the_source_deletes_its_slot_publication_and_saved_position(self):
         self.insert(range(30))
         self.waybill("consume", self.url(in_flight=5), "--store", FILE, "--count", 5)
         self.assertEqual(len(self.slots()), 1)
@@ -109,7 +109,7 @@ class Slot(Case):
         self.insert([3])
         self.wait_for([2, 3])
 
-    def test_debeziums_slot_is_taken_over_and_its_publication_is_left(self):
+    def test_debeziums_slot_can_be_taken_over_and_its_publication_survives_consume_remove(self):
         self.insert([1])
         self.sql.each("CREATE PUBLICATION dbz_publication FOR ALL TABLES",
                       "SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')",
@@ -162,7 +162,7 @@ class Slot(Case):
         self.assertEqual(self.sql("SELECT to_regclass('waybill_log_position')"), [(None,)])
         self.assertIn("publication everything", self.doctor(0)["log-record"]["detail"])
 
-    def test_existing_rows_with_random_keys_come_as_they_were_written(self):
+    def test_existing_rows_with_random_uuid_keys_are_delivered_in_insertion_order(self):
         self.sql("ALTER TABLE outboxevent ALTER id SET DEFAULT gen_random_uuid()")
         for first in range(0, 30, 3):
             self.sql("BEGIN; " + "".join("INSERT INTO outboxevent (aggregatetype, aggregateid, type, payload) VALUES "
@@ -236,7 +236,7 @@ class Slot(Case):
         self.assertEqual([one["event_payload"] for one in self.drain(FILE, "--config", "source.toml", "--sources")],
                          ["é", [2]])
 
-    def test_doctors_statements_are_all_that_a_role_needs(self):
+    def test_the_statements_that_doctor_advises_are_enough_for_a_role_to_follow_the_wal(self):
         self.use(new_server(self.stack, "--wal-level=replica").start())
         self.sql("CREATE ROLE reader LOGIN")
         self.insert([1])

@@ -39,7 +39,7 @@ class Archives(InDatabase):
             self.assertEqual(self.sql(f"SELECT event_no, tenant, cents FROM {table}_archive ORDER BY id"),
                              [("without", None, None), ("with", "acme", 7)])
 
-    def test_a_row_whose_id_the_archive_has_keeps_its_added_values(self):
+    def test_archiving_a_row_whose_id_is_already_in_the_archive_keeps_the_values_of_user_added_columns(self):
         table = "biz_outbox_event"
         self.waybill("init")
         self.sql(f"ALTER TABLE {table} ADD tenant VARCHAR(8)")
@@ -85,13 +85,13 @@ class Renames(InDatabase):
         self.map(event_payload="payload", remark="hint", trace_id="trace")
         self.assert_delivers(remark="old", trace_id=None)
 
-    def test_a_dropped_column_is_not_taken_for_a_new_one(self):
+    def test_dropping_one_column_and_adding_another_is_not_treated_as_a_rename(self):
         self.map(event_payload="body")
         self.alter("DROP COLUMN hint", "ADD subject TEXT")
         self.map(event_payload="body", topic="subject")
         self.assert_delivers(topic=None)
 
-    def test_a_field_that_moves_to_a_new_column_keeps_its_values(self):
+    def test_pending_events_keep_their_payload_when_it_is_mapped_to_a_newly_added_column(self):
         self.alter("ADD payload TEXT")
         self.map(event_payload="payload", remark="hint")
         self.assert_delivers(remark="old")
@@ -125,7 +125,7 @@ class Layouts(InDatabase):
         self.sql(LOCAL_MESSAGES.format(table))
         self.sql(f"INSERT INTO {table} (id, business_id, message_type, payload) VALUES (1, '7', 'PAID', '{{}}')")
 
-    def test_a_layout_fits_a_table_of_any_name(self):
+    def test_a_built_in_layout_can_be_applied_to_a_table_of_any_name_by_url_or_configuration_file(self):
         self.make_messages("by_url")
         self.make_messages("by_file")
         query = "layout=outbox&table=by_url"
@@ -193,7 +193,7 @@ class TablesOfTheSameName(InDatabase):
         }.get(self.kind, f"SELECT index_name FROM information_schema.statistics WHERE table_name = '{table}' "
                          "AND table_schema = DATABASE()"))
 
-    def test_the_applications_job_queue_gets_no_index(self):
+    def test_init_adds_no_index_to_a_job_table_that_the_application_created(self):
         time = "DATETIME" if self.kind != "postgres" else "timestamp"
         self.sql(f"""CREATE TABLE biz_message_event (id INTEGER PRIMARY KEY, event_no VARCHAR(64),
             event_type VARCHAR(64), biz_type TEXT, biz_id TEXT, event_source TEXT, event_payload TEXT, event_status INT,
@@ -211,14 +211,14 @@ class TablesOfTheSameName(InDatabase):
             self.waybill("rollup", query=query)
         self.assertEqual(self.indexes("biz_message_event"), before)
 
-    def test_an_outbox_of_another_shape_is_refused_unchanged(self):
+    def test_init_refuses_a_foreign_table_named_biz_outbox_event_and_changes_nothing(self):
         self.sql("CREATE TABLE biz_outbox_event (id BIGINT PRIMARY KEY, event_no VARCHAR(64))")
         before = self.indexes("biz_outbox_event")
         self.assertIn("not made by waybill", self.waybill("init", status=1).stderr)
         self.assertEqual(self.indexes("biz_outbox_event"), before)
         self.assertRaises(self.sql.errors, self.sql, "SELECT 1 FROM waybill_note")
 
-    def test_mysql_adopts_such_an_outbox_by_a_mapping(self):
+    def test_on_mysql_a_foreign_table_named_biz_outbox_event_is_delivered_with_a_mapping(self):
         if self.kind not in ("mariadb", "mysql9"):
             self.skipTest("only there can Waybill do without a biz_outbox_event of its own")
         self.sql("CREATE TABLE biz_outbox_event (id BIGINT PRIMARY KEY, body TEXT, done INT, KEY idx_done (done))")
@@ -235,7 +235,7 @@ class TablesOfTheSameName(InDatabase):
         self.assertEqual(self.complaints(), {})
         self.assertEqual(self.sql("SHOW CREATE TABLE biz_outbox_event"), before)
 
-    def test_postgres_delivers_from_the_applications_outbox_as_its_refusal_advises(self):
+    def test_on_postgres_a_foreign_biz_outbox_event_is_delivered_via_a_separate_schema_or_after_conversion(self):
         if self.kind != "postgres":
             self.skipTest("only PostgreSQL has schemas")
         self.waybill("init", query="schema=model")

@@ -325,7 +325,7 @@ class ByTheLog(OnReference):
     def follow(self, query, to, **how):
         return run(WAYBILL, "relay", "--store", "memory:", "--from", self.store(query), "--to", to, "--drain", **how)
 
-    def test_times_are_in_the_servers_zone(self):
+    def test_times_from_the_binlog_are_read_in_the_servers_time_zone(self):
         for table in DEFINITIONS:
             self.make(table)
             self.sql(insert(table, 1))
@@ -340,7 +340,7 @@ class ByTheLog(OnReference):
         self.follow(query, receiver.url + "/{event_type}")
         self.assertEqual([request.path for request in receiver.requests], ["/outbox"])
 
-    def test_masstransit_has_its_routing_key_under_either_name(self):
+    def test_the_masstransit_routing_key_is_read_from_both_the_rmq_and_the_rabbitmq_property(self):
         self.sql("""CREATE TABLE OutboxMessage (SequenceNumber BIGINT PRIMARY KEY, MessageId TEXT, OutboxId TEXT,
             InboxMessageId TEXT, DestinationAddress TEXT, Body TEXT, Headers TEXT, Properties TEXT, ContentType TEXT,
             SentTime DATETIME, EnqueueTime DATETIME)""")

@@ -272,7 +272,7 @@ class Portable(unittest.TestCase):
                 root.write(file, world.authority)
                 self.assertTrue(is_trusted(), file)
 
-    def test_time_zones_encodings_brokers_and_the_dashboard_are_there(self):
+    def test_the_tarball_has_working_time_zones_encodings_broker_clients_and_dashboard(self):
         for architecture in world.whole:
             with self.subTest(architecture):
                 self.use_the_bundled_parts(Root.with_tarball(architecture=architecture), f"zoned_{architecture}")
@@ -293,12 +293,12 @@ class Portable(unittest.TestCase):
             with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address) as page:
                 self.assertIn(b"<title>Waybill", page.read())
 
-    def test_the_bundled_database_clients_check_certificates_as_the_older_ones_do(self):
+    def test_the_bundled_database_clients_pass_the_tls_login_tests(self):
         for kind, cases in (("mariadb", "MysqlTls"), ("postgres", "PostgresTls")):
             run(sys.executable, "-B", TOOLS.parent / "tests/log/login_test.py", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill"), "WAYBILL_TEST_DATABASE": kind})
 
-    def test_the_bundled_curl_and_mosquitto_work_where_they_differ_from_the_older_ones(self):
+    def test_the_bundled_curl_and_mosquitto_pass_the_aws_and_mqtt_tests_that_depend_on_their_version(self):
         for file, cases in (("aws_test.py", "arrive_unchanged"), ("mqtt_test.py", "version_3_is_named")):
             run(TOOLS / "broker-server", "python", TOOLS.parent / "tests/brokers" / file, "-k", cases,
                 env=os.environ | {"WAYBILL_COMMAND": str(world.top / "bin/waybill")})
@@ -319,7 +319,7 @@ class Portable(unittest.TestCase):
                 root.store_with(events)
                 self.assert_delivered([eventually(lambda: second.requests, relay.log)[0].body], events)
 
-    def test_a_link_works_and_programs_inherit_nothing_of_the_bundle(self):
+    def test_a_symlink_to_the_program_works_and_child_processes_inherit_no_variables_of_the_bundle(self):
         folder = world.new_folder()
         (folder / "waybill").symlink_to(world.top / "bin/waybill")
         options = {"cwd": folder, "env": {"PATH": "/usr/bin", "WAYBILL_STORE": "sqlite:events.db"}}
@@ -331,13 +331,13 @@ class Portable(unittest.TestCase):
         names = {line.partition("=")[0] for line in (folder / "seen").read_text().splitlines()}
         self.assertEqual({name for name in names if not name.startswith(("WAYBILL_", "CE_"))}, {"PATH", "PWD"})
 
-    def test_a_copy_without_its_libraries_says_what_to_do(self):
+    def test_a_binary_copied_without_its_libraries_fails_and_says_to_keep_bin_and_lib_together(self):
         copy = shutil.copy(world.top / "bin/waybill", world.new_folder())
         done = subprocess.run([copy, "--version"], capture_output=True, text=True)
         self.assertEqual(done.returncode, 127)
         self.assertIn("keep bin/ and lib/ of the archive together", done.stderr)
 
-    def test_a_capability_opens_a_low_port_for_an_ordinary_user(self):
+    def test_cap_net_bind_service_lets_an_ordinary_user_listen_on_port_80(self):
         path = world.new_folder()
         shutil.copytree(world.top, path / "my tools")
         # The loader must ignore this variable now. Otherwise it would complain that the root lacks the library.
@@ -380,14 +380,14 @@ class Packages(unittest.TestCase):
                 if architecture in world.whole:
                     self.assertEqual(run(*EMULATORS[architecture], found, "--version"), self.version)
 
-    def test_a_link_into_an_unpacked_wheel_works_as_uv_makes_it(self):
+    def test_a_symlink_into_an_unpacked_wheel_as_made_by_uv_runs_the_program(self):
         with zipfile.ZipFile(world.file("waybill_bin-*x86_64.whl")) as wheel:
             wheel.extractall(self.folder)
         (self.folder / "waybill").symlink_to(*self.folder.glob("*.data/scripts/waybill"))
         (self.folder / "waybill").chmod(0o755)
         self.assertEqual(run(self.folder / "waybill", "--version"), self.version)
 
-    def test_npm_installs_on_every_platform_and_the_command_says_what_it_lacks(self):
+    def test_npm_installs_on_every_platform_and_the_command_reports_an_unsupported_architecture(self):
         npm, package = ["npm", "--offline", "--cache", "cache"], self.folder / "node_modules/waybill-bin"
         command = self.folder / "node_modules/.bin/waybill"
         (self.folder / "package.json").write_text("{}")

@@ -100,14 +100,14 @@ class Connecting(Case):
         through = changed(url, hosts=[proxy.host], sslmode="require", gssencmode="disable", timeout="1h")
         self.assertEqual(len(waybill("relay", through, "--to", "stdout:", "--drain").stdout.splitlines()), 50)
 
-    def test_a_drain_fails_that_leaves_the_events_of_a_lost_claim(self):
+    def test_a_drain_fails_if_a_lost_claim_response_leaves_events_in_progress(self):
         url = self.new_store()
         sql(url, self.events.insert(range(3)))
         through = changed(url, hosts=[WithoutPayloads(self.stack, url).host], sslmode="disable")
         done = waybill("relay", through, "--to", "stdout:", "--drain", "--quiet", "--lease", "1h", status=1)
         self.assertIn("left in progress", done.stderr)
 
-    def test_an_init_that_gives_up_on_a_lock_names_the_writer_first(self):
+    def test_an_init_that_times_out_on_a_lock_names_the_blocking_writer_and_not_an_unrelated_session(self):
         url = self.new_store()
         bystander, reader, writer = self.session(url), self.session(url), self.session(url)
         [(idle,)] = bystander("BEGIN; CREATE TABLE orders (); SELECT pg_backend_pid()")

@@ -9,7 +9,7 @@ from testkit import WAYBILL, changed, run, sql, unique_name, waybill
 
 
 class Encoding(Case):
-    def test_an_event_that_is_not_utf8_costs_the_others_nothing(self):
+    def test_an_event_that_is_not_utf8_becomes_dead_and_the_other_events_are_delivered(self):
         server, name = os.environ["WAYBILL_TEST_POSTGRES"], unique_name()
         # The test server sorts with ICU from version 15, and ICU does not take this encoding.
         provider = "LOCALE_PROVIDER libc" if int(sql(server, "SHOW server_version_num")[0][0]) >= 150000 else ""

@@ -32,7 +32,7 @@ class Failover(Case):
         self.expect(range(420), subscribed=True, repetitions=True)
         self.stop_relays()
 
-    def test_an_idle_relay_follows_a_switchover_and_one_that_leaves_its_connections_open(self):
+    def test_an_idle_relay_follows_a_switchover_even_if_the_old_primary_keeps_its_connections_open(self):
         self.start_relay(self.url)
         self.deliver(range(20))
         self.first.stop()

@@ -54,7 +54,7 @@ class Maintenance(Case):
             list(pool.map(lambda _: waybill("init", url), range(4)))
         self.events.put(url, range(5))
 
-    def test_tables_are_rebuilt_and_altered_under_a_relay(self):
+    def test_delivery_continues_through_reindex_vacuum_full_and_alter_table(self):
         url = self.new_store()
         self.start_traffic(url)
         for statement in ("REINDEX TABLE CONCURRENTLY biz_outbox_event", "VACUUM FULL biz_outbox_event", "ANALYZE",
@@ -64,7 +64,7 @@ class Maintenance(Case):
             sql(url, statement)
         self.finish()
 
-    def test_ids_begin_again_after_a_truncation(self):
+    def test_events_are_delivered_after_truncate_restart_identity_reuses_their_ids(self):
         url = self.new_store()
         self.webhook.subscribe(url)
         self.relays.start(url, *self.webhook.flags)
@@ -75,7 +75,7 @@ class Maintenance(Case):
         sql(url, self.events.insert(range(100, 110)))
         self.expect(range(110), subscribed=True)
 
-    def test_an_id_that_is_taken_does_not_make_a_new_event_a_duplicate(self):
+    def test_put_does_not_drop_a_new_event_as_a_duplicate_when_the_id_sequence_is_behind(self):
         """A sequence lags behind its table after logical replication, or a restore of the rows alone."""
         url = self.new_store()
         sql(url, self.events.insert(range(10)))
@@ -102,7 +102,7 @@ class Maintenance(Case):
         sql(url, found["advice"].partition(", run ")[2])
         self.assertEqual(sql(url, "SELECT slot_name FROM pg_replication_slots"), [])
 
-    def test_stores_in_two_schemas_keep_apart(self):
+    def test_commands_on_a_store_leave_the_events_of_a_store_in_another_schema_untouched(self):
         url = self.new_store()
         sql(url, 'CREATE SCHEMA "Other Shop"')
         other = changed(url, schema="Other%20Shop")

@@ -31,18 +31,18 @@ class LateCommits(Case):
         self.expect([*before, *numbers], subscribed=True)
         self.relays.await_settlement(self.url)
 
-    def test_a_late_commit_is_not_overtaken(self):
+    def test_an_event_committed_long_after_its_insert_is_delivered_before_its_aggregates_later_events(self):
         self.url = self.new_store()
         self.webhook.subscribe(self.url)
         self.relays.start(self.url, "--batch", "10", *self.webhook.flags)
         self.commit_late(first=0, others=50, subscribed=True)
 
-    def test_a_late_commit_is_not_overtaken_with_write_once(self):
+    def test_a_late_commit_keeps_its_aggregates_order_with_write_once(self):
         self.url = self.new_store()
         self.relays.start(self.url, "--batch", "10", "--write-once")
         self.commit_late(first=0, others=50)
 
-    def test_a_late_commit_is_not_overtaken_in_a_large_table_under_an_old_snapshot(self):
+    def test_a_late_commit_keeps_its_aggregates_order_in_a_large_table_while_an_old_snapshot_is_open(self):
         """Scans then have lower bounds. The first late id is far below them, the later ones near."""
         self.url = self.new_store()
         report = self.session(self.url)

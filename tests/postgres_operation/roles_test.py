@@ -64,7 +64,7 @@ class Rights(Case):
             waybill(verb, relay, "--before", "2200-01-01T00:00:00Z")
         waybill("init", relay)  # as a deployment does at each start
 
-    def test_a_missing_right_is_named(self):
+    def test_put_without_the_insert_privilege_fails_with_an_error_that_names_the_table(self):
         refused = self.events.put(self.store_with(MONITOR), range(1), status=1)
         self.assertRegex(refused.stderr, "permission denied.*biz_outbox_event")
 
@@ -80,7 +80,7 @@ class Settings(Case):
         waybill("init", url)
         return url, database
 
-    def test_formats_isolation_and_planner_settings_change_nothing(self):
+    def test_commands_work_with_a_roles_unusual_format_isolation_and_planner_settings(self):
         url, database = self.store_with(UNUSUAL_SETTINGS)
         self.tour(url)
         line = ('{"event_no":"É\\\\\'","aggregate_type":"订单","aggregate_id":"1","event_type":"T","event_payload":"é",'

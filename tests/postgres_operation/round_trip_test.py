@@ -25,7 +25,7 @@ class RoundTrip(Case):
             with_events = [answer for answer in self.proxy.answers if PADDING.encode() in answer]
             self.assertEqual([b"UPDATE 7\0" in answer for answer in with_events], [False] + [True] * 9, flags)
 
-    def test_events_whose_answer_is_lost_need_not_wait_for_their_lease(self):
+    def test_events_whose_claim_response_is_lost_are_delivered_without_waiting_for_the_lease_to_expire(self):
         # So short an answer leaves the server in one piece, after the commit.
         sql(self.direct, self.events.insert(range(3)))
         self.proxy.last_words, self.proxy.hangs_up = PADDING.encode(), True

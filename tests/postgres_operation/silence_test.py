@@ -35,7 +35,7 @@ class Silence(Case):
         self.expect(range(10), repetitions=True)
         self.relays.await_settlement(self.direct)
 
-    def test_an_idle_relay_connects_again(self):
+    def test_an_idle_relay_reconnects_when_its_connections_go_silent(self):
         self.start_relay()
         self.proxy.silence_all()
         self.write(range(10, 20))
@@ -53,7 +53,7 @@ class Silence(Case):
         self.proxy.silence_all()
         self.stop_relays()
 
-    def test_a_host_that_never_answers_is_passed_over(self):
+    def test_a_relay_connects_to_the_second_host_when_the_first_never_answers(self):
         mute = self.stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         hosts = [f"127.0.0.1:{mute.getsockname()[1]}", self.proxy.host]
         self.url = changed(self.url, hosts=hosts)

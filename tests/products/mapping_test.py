@@ -102,12 +102,12 @@ class Bytes(Case):
         print(f"{len(sent)} payloads with {sum(map(len, sent))} bytes have arrived")
         return [request.headers["Content-Type"] for request in arrived]
 
-    def test_json_leaves_a_text_column_of_debezium_as_written(self):
+    def test_json_in_a_text_column_of_debeziums_table_is_delivered_byte_for_byte(self):
         texts = json_payloads()
         types = self.arrive(debezium_with(payload=TEXT_TYPES), "payload", texts, [text.encode() for text in texts])
         self.assertEqual(set(types), {"application/json"})
 
-    def test_any_bytes_leave_a_binary_column_of_debezium_as_written(self):
+    def test_any_bytes_in_a_binary_column_of_debeziums_table_are_delivered_unchanged(self):
         binary, texts = binary_payloads(), [text.encode() for text in json_payloads()]
         types = self.arrive(debezium_with(payload=BINARY_TYPES), "payload", binary + texts, binary + texts)
         self.assertEqual((set(types[:7]), set(types[100:])), ({"application/octet-stream"}, {"application/json"}))
@@ -119,13 +119,13 @@ class Bytes(Case):
         contents = [f'{{"Headers":{{"Value":"no"}}, "Value": {value} }}' for value in texts + bodies]
         self.arrive(products.Cap, "Content", contents, [text.encode() for text in texts] + binary)
 
-    def test_bytes_that_look_like_text_are_a_string_until_they_have_a_content_type(self):
+    def test_without_a_content_type_a_binary_column_that_holds_text_is_sent_as_a_json_string(self):
         shop = self.letters("columns.event_payload = 'body'")
         shop.insert([{"id": 1, "body": b"text"}, {"id": 2, "body": b"\x08\x64"}])
         self.assertIn("content_type", shop.log_of("init"))
         self.assertEqual([request.body for _, request in sorted(self.posted(shop).items())], [b'"text"', b"\x08\x64"])
 
-    def test_a_column_gives_the_content_type(self):
+    def test_a_mapped_content_type_column_sets_the_content_type_header(self):
         shop = self.letters("columns.event_payload = 'body'\ncolumns.content_type = 'kind'")
         rows = [(b"<a/>", "application/xml"), (b"12", "application/x-protobuf"), (b"[1]", "application/a+json")]
         shop.insert([{"id": n, "body": body, "kind": kind} for n, (body, kind) in enumerate(rows, 1)])
@@ -134,7 +134,7 @@ class Bytes(Case):
 
 
 class Fields(Case):
-    def test_each_field_comes_from_a_path(self):
+    def test_each_event_field_can_be_mapped_to_a_json_path(self):
         texts = ("event_no", "aggregate_type", "aggregate_id", "event_type", "topic", "routing_key", "trace_id")
         paths = {name: f"$.in.my-{name}" for name in (*texts, "event_version", "create_time")} | {
             "event_payload": '$."a.b"[1]', "event_headers": "$.h", "event_source": '$."a.b"[0]', "header.H": "$.h.x"}
@@ -184,7 +184,7 @@ class Fields(Case):
         self.assertEqual(shop.rows("id", "state = 2"), [(1,), (2,)])
         self.assertIn("holds no time", self.reason(shop, "letters:1"))
 
-    def test_number_payload_and_headers_may_be_constants(self):
+    def test_event_number_payload_and_headers_can_be_mapped_to_constants(self):
         shop = self.letters("""columns.event_type = 'kind'\nconstants.event_no = 'of-{event_type}'
             constants.event_payload = '{"a": [1]}'\nconstants.event_headers = '{"h": "?"}'""")
         shop.insert([{"id": 1, "kind": "K"}])
@@ -192,7 +192,7 @@ class Fields(Case):
                           for event in self.events(shop)], [("of-K", {"a": [1]}, {"h": "?"})])
         self.assertIsNone(self.reason(shop, "of-K"))
 
-    def test_the_url_may_name_the_table_that_the_file_describes(self):
+    def test_a_table_can_be_named_in_both_the_store_url_and_the_mapping_file(self):
         shop = self.shop(Letters)
         shop.url += "letters"
         shop.configure("name = 'letters'\ncolumns.event_payload = 'body'")

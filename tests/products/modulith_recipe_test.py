@@ -93,7 +93,7 @@ class Recipe(ShopCase):
                            f"--spring.datasource.username={url.username}",
                            f"--spring.datasource.password={url.password or ''}", *options)
 
-    def test_committed_events_arrive_once_and_leave_the_heap_and_other_listeners_alone(self):
+    def test_committed_events_arrive_once_without_a_memory_leak_and_other_listeners_rows_are_untouched(self):
         section = MANUAL.read_text().split("## Spring Modulith")[1]
         listener, mapping = (re.search(f"```{label}\n(.*?)```", section, re.S)[1] for label in ("java", "toml"))
         shop = self.shop(Registry)

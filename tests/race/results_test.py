@@ -124,7 +124,7 @@ class Computing(unittest.TestCase):
         for text in "", "[]", '{"events": 1}', '{"events": 1, "setting": "", "rounds": {"a": 1}}':
             self.assertRaises(Failure, figures.Results.from_json, text)
 
-    def test_the_chart_has_our_settled_rates_and_debeziums_second_half(self):
+    def test_the_chart_shows_waybills_rates_until_acknowledgement_and_debeziums_rate_in_the_second_half(self):
         svg = ElementTree.fromstring(chart.draw(results()))
         widths = [float(bar.get("width")) for bar in svg.findall("{*}rect")]
         self.assertEqual([round(5000 * width / widths[0]) for width in widths], [5000, 3000, 2000])

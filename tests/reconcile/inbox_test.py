@@ -156,7 +156,7 @@ class Sqlite(Cases):
         self.assertIn("no event matches", self.expect("inconclusive", [], "--topic", "oder.paid"))
         self.expect("inconclusive", [], "--event-no", "E2", grace="1h", too_recent=1)
 
-    def test_the_events_of_other_receivers_are_neither_missing_nor_sent_again(self) -> None:
+    def test_events_that_may_be_meant_for_other_receivers_are_not_reported_missing_or_resent(self) -> None:
         self.init()
         self.put("E1", "E2", topic="order")
         self.put("other type", topic="order", event_type="SHIPPED")
@@ -181,7 +181,7 @@ class Sqlite(Cases):
         self.assertIn("send --again", self.expect("missing", ["E1", "E2"], *FOREVER, "--send-again", "--type", "PAID"))
         self.expect("missing", ["E2"], *FOREVER, "--send-again", "--event-no", "E2", sent_again=1)
 
-    def test_an_event_that_a_subscription_may_have_lost_is_not_sent_again_on_the_route(self) -> None:
+    def test_a_missing_event_that_may_belong_to_a_subscription_is_not_resent_on_the_route(self) -> None:
         self.init()
         waybill("subscriptions", self.store, "add", "hook", "--to", "http://127.0.0.1:1/")
         self.put("E1", "E2")
@@ -190,7 +190,7 @@ class Sqlite(Cases):
         self.assertIn("--subscription", self.expect("inconclusive", [], *FOREVER, "--send-again", arrived=1,
                                                     uncertain=1))
 
-    def test_an_inbox_whose_times_are_seconds_does_not_seem_to_reach_back_to_1970(self) -> None:
+    def test_inbox_times_in_unix_seconds_are_not_misread_as_dates_in_1970(self) -> None:
         self.init()
         self.put("E1", "E2", age=5)
         drain(self.store)
@@ -207,7 +207,7 @@ class Sqlite(Cases):
                                              env=os.environ | {"TMPDIR": str(self.folder / "absent")}))
         self.expect("missing", numbers, *FOREVER, "--limit", "0", "--send-again", arrived=1, sent_again=len(numbers))
 
-    def test_wrong_requests_are_refused(self) -> None:
+    def test_missing_or_conflicting_options_and_an_absent_inbox_are_refused_with_the_cause(self) -> None:
         self.init()
         self.handle("E1")
         absent = self.folder / "absent.db"

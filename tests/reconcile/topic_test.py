@@ -57,7 +57,7 @@ class Topics(WithOutbox):
                 waybill(*relay)
                 self.expect("complete", [], arrived=3)
 
-    def test_only_what_was_sent_to_the_topic_is_expected(self) -> None:
+    def test_events_routed_to_other_topics_or_destinations_are_not_reported_as_missing(self) -> None:
         topics = []
         for _ in range(3):
             self.new_topic()

@@ -31,7 +31,7 @@ class OnFile(Case):
         super().setUp()
         self.ask("init")
 
-    def test_serve_follows_the_rules_as_they_change(self):
+    def test_a_running_server_applies_retention_rules_that_are_changed_after_its_start(self):
         self.ask("rules", "purge-after=1ms")
         self.start("serve", "--listen", "127.0.0.1:0", "--upkeep-every", "100ms")
         eventually(lambda: "listening" in self.log.read_text())
@@ -40,7 +40,7 @@ class OnFile(Case):
         eventually(lambda: self.count() == 0)
         self.assertEqual(self.count("biz_outbox_event_archive"), 1)
 
-    def test_a_purge_overrides_the_current_rule_but_stops_when_the_rule_is_changed(self):
+    def test_a_manual_purge_overrides_purge_after_but_stops_if_that_rule_is_changed_while_it_runs(self):
         self.ask("rules", "purge-after=7d")
         self.deliver(*range(2000))
         purge = self.start("purge", "--older-than", "0s", "--batch", "1", "--pause", "100ms")
@@ -56,7 +56,7 @@ class OnFile(Case):
             self.assertIn("rules are damaged", self.ask(verb, "--older-than", "0s", status=1).stderr)
         self.assertEqual(self.count(), 1)
 
-    def test_no_file_is_replaced_without_force(self):
+    def test_no_file_is_replaced_by_writing_or_loading_a_backup_without_force(self):
         other = self.folder / "other"
         other.write_text("kept")
         self.ask("backup", other, status=1)
@@ -88,7 +88,7 @@ class OnServer:
         self.assertEqual(restore.wait(PATIENCE), 1)
         self.assertEqual((self.count(), self.count("biz_event_inbox")), (0, 1))
 
-    def test_a_damaged_backup_replaces_nothing(self):
+    def test_restoring_a_damaged_backup_fails_and_leaves_the_store_unchanged(self):
         self.ask("init")
         self.put("E1")
         backup = self.folder / "backup"
@@ -148,7 +148,7 @@ class OnMysql(OnServer):
     def create_trigger(self, name):
         sql(self.url, f"CREATE TRIGGER {name} AFTER INSERT ON outboxevent FOR EACH ROW SET @seen = 1")
 
-    def test_a_preset_sets_no_purge_for_the_applications_table_under_waybills_name(self):
+    def test_a_preset_does_not_enable_purge_for_the_applications_table_named_biz_outbox_event(self):
         self.ask("init")
         sql(self.url, "ALTER TABLE biz_outbox_event MODIFY event_no varchar(64) COLLATE utf8mb4_general_ci NOT NULL, "
                       "MODIFY create_time datetime NOT NULL DEFAULT CURRENT_TIMESTAMP, "

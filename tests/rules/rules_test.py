@@ -61,7 +61,7 @@ class OnStore(unittest.TestCase):
 
 
 class OnEveryStore:
-    def test_a_relay_without_flags_keeps_the_order_and_survives_a_404(self):
+    def test_with_the_production_preset_a_404_leaves_the_event_alive_and_order_cannot_be_turned_off(self):
         self.ask("init", "--preset", "production")
         self.put("E1", "E2", aggregate="7")
         receiver = self.enterContext(Receiver())
@@ -71,7 +71,7 @@ class OnEveryStore:
         self.assertEqual([one.headers["ce-id"] for one in receiver.requests], ["E1"])
         self.assertEqual(json.loads(self.ask("stats", "--json").stdout)["dead"], 0)
 
-    def test_payloads_keep_their_bytes_and_doctor_has_nothing_to_say_of_the_settings(self):
+    def test_with_the_production_preset_payloads_keep_their_bytes_and_doctor_advises_no_command(self):
         payload = '{"b": 1.10,  "a":123456789012345678901234567890}'
         self.ask("init", "--preset", "production")
         self.put("E1", payload=payload)
@@ -80,7 +80,7 @@ class OnEveryStore:
         self.assertEqual((findings["preset"]["detail"], findings["preset"]["advice"]), ("production", ""))
         self.assertEqual([one for one in findings.values() if "waybill" in one["advice"]], [])
 
-    def test_a_later_init_changes_nothing(self):
+    def test_running_init_again_keeps_the_rules_that_were_changed_since_the_preset(self):
         self.ask("init", "--preset", "production")
         self.ask("rules", "purge-after=90d", "write-once=")
         before = self.rules()
@@ -91,7 +91,7 @@ class OnEveryStore:
         self.assertEqual([before[name]["origin"] for name in ("preset", "order", "purge-after", "write-once")],
                          ["init", "preset", "command", "default"])
 
-    def test_an_earlier_preset_keeps_its_retries_until_the_command_that_doctor_prints(self):
+    def test_a_store_with_an_older_preset_keeps_its_retry_rules_until_doctors_upgrade_command_is_run(self):
         def advice():
             finding = next(one for one in self.objects("doctor", status=None) if one["name"] == "preset")
             return re.findall("`waybill (.*?)`", finding["detail"])
@@ -137,7 +137,7 @@ class OnEveryStore:
 
 
 class OnSqlite(OnStore, OnEveryStore):
-    def test_doctor_tells_how_to_adopt_a_preset_and_that_works(self):
+    def test_the_command_that_doctor_prints_applies_a_preset_to_a_store_without_one(self):
         self.ask("init")
         advice = re.search(r"to adopt one: waybill (.*)", self.ask("doctor", "--strict").stdout)[1]
         run(WAYBILL, *advice.split())
@@ -153,7 +153,7 @@ class OnSqlite(OnStore, OnEveryStore):
         self.ask("rules", "check=usual")
         self.ask("check")
 
-    def test_a_running_relay_follows_a_preset_that_is_adopted(self):
+    def test_a_running_relay_applies_a_preset_that_is_set_after_its_start(self):
         self.ask("init")
         receiver = self.enterContext(Receiver())
         self.start_relay("--to", receiver.url)
@@ -164,7 +164,7 @@ class OnSqlite(OnStore, OnEveryStore):
         self.put("E1")
         eventually(lambda: receiver.requests)
 
-    def test_a_relay_reads_the_sources_of_its_file_if_the_store_says_so(self):
+    def test_the_sources_rule_decides_whether_a_relay_reads_the_sources_in_its_configuration_file(self):
         config = self.folder / "waybill.toml"
         with Receiver() as gone:
             config.write_text(f'[[source]]\nurl = "postgres://app@127.0.0.1:{gone.port}/shop"\n')
@@ -174,7 +174,7 @@ class OnSqlite(OnStore, OnEveryStore):
         self.ask("rules", "sources=no")
         self.assertIn("does not read the sources", self.ask("relay", *words).stderr)
 
-    def test_a_relay_gives_its_preset_only_to_a_store_that_no_relay_has_used(self):
+    def test_the_relays_preset_flag_applies_only_to_a_store_that_no_relay_has_used(self):
         words = ("--preset", "production", "--create-tables", "--to", "stdout:", "--drain")
         self.ask("init")
         self.assertNotIn("warning", self.ask("relay", *words).stderr)
@@ -185,12 +185,12 @@ class OnSqlite(OnStore, OnEveryStore):
         self.assertEqual(self.ask("relay", *words).stderr.count("preset=production, but the store has no preset"), 1)
         self.assertEqual(self.rules()["order"]["value"], "none")
 
-    def test_a_check_of_the_settings_warns_of_a_certificate_without_tls(self):
+    def test_relay_check_warns_about_a_ca_file_on_an_unencrypted_url(self):
         self.ask("init")
         said = self.ask("relay", "--check", "--to", f"http://127.0.0.1:1/?ca_file={__file__}").stderr
         self.assertIn("names a certificate, but is not encrypted", said)
 
-    def test_a_check_of_the_settings_knows_the_rules(self):
+    def test_relay_check_and_serve_check_refuse_flags_that_conflict_with_the_stores_rules(self):
         self.ask("init", "--preset", "production")
         for words in (("relay", "--to", "stdout:"), ("serve", "--listen", "0")):
             refusal = self.ask(*words, "--check", "--archive-after", "30d", status=2).stderr

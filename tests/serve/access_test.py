@@ -75,7 +75,7 @@ class AccessTest(unittest.TestCase):
             self.assertEqual(stop(server.process), 0)
             self.assertEqual(re.findall(r"127.0.0.1 uses TLS (1\.\d)", server.log.read_text()), ["1.0", "1.1"][lowest:])
 
-    def test_a_relay_on_loopback_keeps_its_metrics_from_other_hosts(self):
+    def test_a_relay_on_loopback_refuses_metrics_requests_with_a_foreign_host_header(self):
         log = self.world.folder / "log"
         with log.open("w") as stream:
             self.world.start(WAYBILL, "relay", "--store", "sqlite:events.db", "--to", "stdout:", "--listen", 0,

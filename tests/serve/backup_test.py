@@ -74,7 +74,7 @@ class Backup(unittest.TestCase):
         (self.folder / "events.db").unlink()
         self.assertIn("is gone", self.said("relay", "--to", "stdout:", "--drain", "--create-tables"))
 
-    def test_nothing_is_overwritten_by_mistake_or_by_damage(self):
+    def test_backup_refuses_unsafe_target_paths_and_restore_refuses_damaged_files(self):
         self.back_up_two_of_four()
         whole = (self.folder / "copy").read_bytes()
         for words in (["copy"], ["events.db", "--force"], ["events.db-wal"], [".", "--force"], ["no/where"]):
@@ -88,7 +88,7 @@ class Backup(unittest.TestCase):
         self.assertIn("2 events restored", self.said("restore", "copy", "--force"))
 
     @unittest.skipUnless(has("mysql"), "built without MySQL")
-    def test_from_one_server_to_the_other_and_back(self):
+    def test_a_backup_of_one_mysql_server_restores_to_another_and_back_with_the_same_events(self):
         odd = "'\"\\ \n;{x} -- 😀"
         with Shop(mysql_servers()[0], "from") as first, Shop(mysql_servers()[-1], "to") as second:
             def shown(shop):

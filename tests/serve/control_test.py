@@ -156,7 +156,7 @@ class Findings(Controlled):
         self.assertIn(" down=", figures)
         self.assertIn("install", self.ask("check", "--down-crit", "1us", status=2)["down"]["routes"][0]["advice"])
 
-    def test_the_device_profile_records_an_outage_once_and_not_each_probe(self):
+    def test_with_the_device_profile_an_outage_is_logged_and_stored_once_and_not_at_each_probe(self):
         self.store += "?profile=device"
         self.put(event(1))
         (self.folder / "a.toml").write_text('[[route]]\nto = "exec:./none"\nbreaker = "200ms,200ms"\n')

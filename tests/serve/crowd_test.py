@@ -122,7 +122,7 @@ class CrowdTest(unittest.TestCase):
                     client.close()
                 self.assertEqual(stop(self.process), 0)
 
-    def test_a_request_among_just_128_that_come_at_once_is_answered(self):
+    def test_a_request_is_answered_when_128_keep_alive_connections_send_at_the_same_moment(self):
         self.start("serve")
         crowd = self.crowd(128, get("/livez"))
         for client in crowd:

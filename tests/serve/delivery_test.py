@@ -50,7 +50,7 @@ class Delivery(unittest.TestCase):
             pages = (world.folder / "events.db-wal").stat().st_size // 4096
         return json.loads(done.stderr.splitlines()[-1])["claimed"], pages, time.monotonic() - begun
 
-    def test_refused_events_of_one_aggregate_cost_no_more_than_those_of_many(self):
+    def test_rejected_events_of_one_aggregate_cause_about_as_many_writes_as_those_of_many_aggregates(self):
         self.receiver.statuses["/"] = 400
         for words in ((), ("--order", "aggregate", "--dead-head", "skip")):
             one, many = self.cost(1, *words), self.cost(300, *words)
@@ -59,7 +59,7 @@ class Delivery(unittest.TestCase):
             by_time = 10 * one[2] / 0.025
             self.assertLessEqual(one[1], many[1] * 1.25 + by_time)  # the note about routes is written each second
 
-    def test_an_endpoint_that_is_gone_stops_no_other_and_is_shown(self):
+    def test_an_endpoint_that_answers_410_is_shown_as_paused_and_does_not_block_other_endpoints(self):
         self.receiver.statuses["/gone"] = 410
         self.world.put(event(n, routing_key="gone" if n < 150 else "fine") for n in range(160))
         words = ("relay", "--to", self.receiver.url + "/{routing_key}", "--drain")
@@ -102,7 +102,7 @@ class Delivery(unittest.TestCase):
             store.execute("UPDATE biz_outbox_event SET next_retry_time = update_time WHERE next_retry_time IS NOT NULL")
         return wait / 1e6
 
-    def test_the_manuals_webhooks_outlast_an_hour_of_refusals(self):
+    def test_the_documented_webhook_setup_makes_no_event_dead_during_an_hour_of_http_errors(self):
         manual = (TESTS.parent / "docs/reference/http.md").read_text().replace("\\\n", "")
         self.world.waybill("init", *re.findall("^waybill init --store sqlite:hooks.db (.*)", manual, re.M)[0].split())
         line = re.findall(r"^\$ waybill relay --store sqlite:hooks.db (.*)", manual, re.MULTILINE)[0]

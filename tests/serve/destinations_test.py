@@ -65,7 +65,7 @@ class Destinations(unittest.TestCase):
         self.assertEqual(self.say("retry", "--group", groups["a.b"]["group"]), "2 events requeued for a.b\n")
         self.assertRegex(self.say("show", "E1"), r"(?s)a.b \(waiting\), c \(dead\).*no relay or consumer")
 
-    def test_show_list_and_cancel_agree_on_many_events_that_no_relay_has_seen(self):
+    def test_show_list_and_cancel_find_a_subscriptions_event_behind_10000_that_no_relay_has_seen(self):
         self.say("subscriptions", "add", "a", "--to", "stdout:", "--topic", "late")
         self.world.put([event(number, topic="late" if number == 10_001 else "early") for number in range(10_002)])
         self.assertIn("waiting", self.say("show", "E10001"))

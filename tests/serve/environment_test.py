@@ -36,7 +36,7 @@ class Environment(DaemonTest):
         self.assertEqual(done.stdout, "1\n")
         self.assertEqual(json.loads(self.read("a,b"))["id"], "E2")
 
-    def test_a_bad_value_names_its_variable_and_no_password(self):
+    def test_the_error_for_an_invalid_value_names_the_variable_and_hides_any_password(self):
         for name, value in {"BATCH": "0", "RELAY_LEASE": "soon", "DRAIN": "perhaps", "WORKERS": "1\n2",
                             "ORDER": "mysql://me:hunter2@127.0.0.1/shop"}.items():
             said = self.waybill("relay", "--check", "--to", "stdout:", status=2, **{name: value}).stderr
@@ -63,7 +63,7 @@ class Environment(DaemonTest):
         said = self.waybill("relay", "--check", TO="exec:true", PUT_STORE="mysql://me:hunter2@127.0.0.1/shop").stderr
         self.assertEqual(re.findall(r"inherits (\w+)", said), ["WAYBILL_PUT_STORE"])
 
-    def test_variables_hold_through_a_reload(self):
+    def test_settings_from_environment_variables_still_apply_after_a_reload(self):
         self.start("relay", "batch = 1\n", WAYBILL_TO="stdout:", WAYBILL_CHECK="false")
         self.configure("batch = 2\n")
         self.hang_up("then this holds")

@@ -54,7 +54,7 @@ class Failing(unittest.TestCase):
         eventually(lambda: state() == ("up", 100), state)
         self.assertNotIn("failing", self.say("check"))
 
-    def test_a_lowered_rate_is_shown_with_its_reason(self):
+    def test_stats_and_metrics_show_a_rate_lowered_by_429_responses_as_overloaded(self):
         self.say("init", "--preset", "production")
         with Receiver(lambda request: 429 if request.number % 5 == 0 else 204) as receiver:
             self.say("subscriptions", "add", "hook", "--to", receiver.url)

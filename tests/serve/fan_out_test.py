@@ -105,7 +105,7 @@ class FanOutTest(DaemonTest):
             relay.terminate()
             self.assertEqual(relay.wait(timeout=PATIENCE), 0, self.read("log"))
 
-    def test_webhooks_that_hang_take_no_thread_and_leave_descriptors_to_the_others(self):
+    def test_hanging_webhooks_use_few_threads_and_connections_and_do_not_block_other_subscriptions(self):
         released = threading.Event()
         self.addCleanup(released.set)
 

@@ -126,7 +126,7 @@ class Forms(unittest.TestCase):
                 second = {one["id"]: one for one in map(json.loads, lines.splitlines()) if one.pop("waybillorigin")}
                 self.assertEqual(second, first)
 
-    def test_each_form_of_a_cloudevent_is_the_same_event(self):
+    def test_one_cloudevent_posted_in_different_modes_and_encodings_is_recognised_as_a_duplicate(self):
         token = "0123456789abcdef0"
         (self.world.folder / "tokens").write_text(f"ingest me {token}\n")
         server = Server(self.world, "--tokens", "tokens", "--max-body", "50000")

@@ -51,7 +51,7 @@ class Handover(WithSubscriptions):
     def states(self):
         return [one["handover"]["state"] for one in self.world.lines("list")]
 
-    def test_no_view_calls_an_event_delivered_that_nobody_got(self):
+    def test_list_show_and_the_api_do_not_report_an_event_as_delivered_before_a_subscription_got_it(self):
         states = ["delivered", "dead", "waiting", "waiting", "none", "none"]
         self.assertEqual(self.states(), states)
         self.assertEqual(re.findall(r"E\d +(succeeded|handed over \(.*?\))", self.say("list")), [
@@ -82,7 +82,7 @@ class Handover(WithSubscriptions):
         self.say("resume", "paused")
         self.assertEqual(self.drain(), 0)
 
-    def test_send_again_reaches_the_subscriptions_that_had_the_event_or_is_refused(self):
+    def test_send_again_resends_to_the_events_original_subscriptions_and_fails_if_it_had_none(self):
         self.say("subscriptions", "add", "newcomer", "--to", "stdout:")
         self.assertEqual(self.say("send", "--again", "E0", "--dry-run"), "1 event would be queued\n")
         self.assertEqual(self.drain(), 0)
@@ -123,12 +123,12 @@ class Deliveries(WithSubscriptions):
         self.say("resume", "paused")
         self.assertEqual(self.drain("--to", "exec:false"), 1)
 
-    def test_a_search_finds_no_secret(self):
+    def test_searching_subscriptions_does_not_match_their_bearer_tokens(self):
         self.add("hook", "http://127.0.0.1:9/path", "--bearer-token", "hush")
         self.assertEqual(len(self.world.lines("subscriptions", "list", "--search", "9/path")), 1)
         self.assertEqual(self.world.lines("subscriptions", "list", "--search", "hush"), [])
 
-    def test_the_api_knows_as_soon_as_check_that_a_receiver_is_down(self):
+    def test_the_api_shows_a_subscription_as_down_as_soon_as_the_command_line_does(self):
         receiver = Receiver()
         self.addCleanup(receiver.close)
         receiver.status = 429

@@ -23,7 +23,7 @@ class Health(unittest.TestCase):
     def statuses(self, of="routes"):
         return [one["status"] for one in self.world.stats()[of]]
 
-    def test_no_relay_between_two_drains_is_reported_without_changing_exit_statuses(self):
+    def test_a_backlog_without_a_running_relay_is_reported_by_stats_check_and_doctor_with_exit_status_0(self):
         self.world.put([event(1)])
         self.say("relay", "--drain", "--to", "stdout:")
         self.assertEqual((self.statuses(), self.kinds()), (["no_relay"], []))
@@ -46,7 +46,7 @@ class Health(unittest.TestCase):
         self.relay_that_hangs("--to", HANG, store="sqlite:events.db?profile=device")
         self.assertEqual((self.statuses(), self.kinds()), (["up"], []))
 
-    def test_the_leases_of_a_killed_relay_do_not_hide_that_none_runs(self):
+    def test_no_relay_is_reported_as_running_although_a_killed_relay_still_holds_leases(self):
         self.say("subscriptions", "add", "crm", "--to", HANG)
         relay = self.relay_that_hangs("--to", HANG, "--allow-destination", "exec:sh hang")
         eventually(lambda: self.world.stats()["by_status"]["pending"] == 0)

@@ -218,7 +218,7 @@ class Input(unittest.TestCase):
         self.assertEqual(self.numbers(), "E1 E0")
         self.assertEqual(re.findall(r"(E\d) overtakes.*ORDER/1.*line 2", self.put(data, status=3)), ["E4"])
 
-    def test_a_pipe_that_stays_open_is_answered_line_by_line(self):
+    def test_put_stores_or_refuses_each_line_from_a_pipe_without_waiting_for_the_end_of_input(self):
         put = self.start_put("--batch", "1")
         put.stdin.write('{"event_no":\n')
         self.assertIn("line 1: ", put.stderr.readline())
@@ -226,7 +226,7 @@ class Input(unittest.TestCase):
             put.stdin.write(json.dumps(event(number), indent=indent) + "\n")
             eventually(lambda number=number: self.numbers().endswith(f"E{number}"))
 
-    def test_a_long_array_from_a_pipe_is_checked_to_its_end_first(self):
+    def test_put_stores_nothing_of_a_long_json_array_from_a_pipe_if_its_end_is_missing(self):
         data = json.dumps([event(number, event_payload="x" * 60000) for number in range(25)]).encode()
         self.put(data[:-1], "--batch", "1", status=3, pipe=True)
         self.assertIn("25 inserted", self.put(data, pipe=True))

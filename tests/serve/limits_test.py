@@ -38,7 +38,7 @@ class Deadline(DaemonTest):
         self.assertEqual(self.world.attempts(), 0)
         self.end()
 
-    def test_a_stop_leaves_no_program_behind_and_begins_no_other(self):
+    def test_stopping_the_relay_kills_running_exec_programs_and_starts_no_new_ones(self):
         pids = self.start_stubborn()
         self.end()
         self.assertFalse(is_running(pids[0]))
@@ -85,7 +85,7 @@ class Warnings(DaemonTest):
 
 
 class Pause(DaemonTest):
-    def test_a_pause_releases_the_batch_claimed_ahead_on_a_route_of_two_stores(self):
+    def test_a_pause_releases_the_prefetched_batch_of_a_route_that_serves_two_stores(self):
         self.program("job", "echo $WAYBILL_EVENT_NO >> runs\n"
                             "while test $WAYBILL_EVENT_NO = E2 -a -e hold; do sleep 0.02; done")
         self.write("hold", "")

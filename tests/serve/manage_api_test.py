@@ -42,7 +42,7 @@ class ManageApiTest(unittest.TestCase):
         self.assertEqual(manages, [False, False, True])
         self.assertEqual(len(self.audited()), 1)
 
-    def test_no_secret_is_read_or_audited(self):
+    def test_secrets_appear_neither_in_api_responses_nor_in_metrics_nor_in_the_audit_log(self):
         to = self.receiver.url.replace("//", "//user:hush1@") + "/in?query=key%3Dhush2"
         first = self.add(to=to, template='{"routing_key":"hush3"}')["secret"]
         second = self.ask("POST", f"{ALL}/a/rotate")["secret"]

@@ -153,7 +153,7 @@ class QueueTest(Case):
         self.assertEqual(self.world.lines("replay", "a", "--type-like", "ref")[0]["queued"], 1)
         self.assertEqual((self.numbers("a"), self.numbers("b")), (["E2", "E3"], []))
 
-    def test_a_cancel_is_for_one_subscription_and_a_replay_undoes_it(self):
+    def test_cancelling_a_delivery_affects_only_that_subscription_and_replay_queues_it_again(self):
         for name in "ab":
             self.manage("add", name, "--to", "stdout:", "--from", "start")
         self.world.waybill("cancel", "--subscription", "a", "--status", "succeeded")
@@ -172,7 +172,7 @@ class QueueTest(Case):
         for words in (["--dry-run"], []):
             self.assertEqual(self.world.lines("cancel", "--subscription", "a", "--all", *words)[0]["cancelled"], 1204)
 
-    def test_archive_and_purge_let_old_deliveries_expire(self):
+    def test_archive_expires_deliveries_older_than_their_subscriptions_max_age(self):
         self.assertNotIn("expired", self.world.lines("archive", "--older-than", "1d")[0])
         self.manage("add", "a", "--to", "stdout:", "--from", "start", "--max-age", "1ms")
         self.world.waybill("cancel", "--subscription", "a", "E4")

@@ -133,7 +133,7 @@ class Settings(StoresTest):
         for words in (["stats"], ["init", "--origin", "x"], ["list", "--store", "c"]):
             self.refused("--store NAME, one of lost, a, b", *words)
 
-    def test_a_store_has_its_own_table(self):
+    def test_each_store_can_have_its_own_table_mapping(self):
         table = ('[store.table]\nname = "mail"\n'
                  '[store.table.columns]\nevent_payload = "body"\npublish_status = "sent"\n'
                  '[store.table.status]\npending = 0\nsucceeded = 1\n'
@@ -155,7 +155,7 @@ class Settings(StoresTest):
         self.succeed("work", "--exec", "tee -a done", "--drain")
         self.assertEqual(numbers(self.read("done")), ["Ea", "Eb"])
 
-    def test_wrong_files_are_refused_whether_or_not_the_store_is_there(self):
+    def test_invalid_store_sections_are_refused_with_the_cause_even_if_the_stores_do_not_exist(self):
         cases = {
             "two stores are named 'a'": STDOUT + store("a") + store("a", url="sqlite:b.db"),
             "have the same URL": STDOUT + store("a") + store("b", url="sqlite:a.db"),
@@ -174,7 +174,7 @@ class Settings(StoresTest):
                 self.configure(text)
                 self.assertNotIn("hunter2", self.refused(why, "relay").stderr)
 
-    def test_tables_are_created_and_retention_runs_in_each(self):
+    def test_create_tables_and_purge_after_apply_to_every_store(self):
         self.configure(STDOUT + stores("a", "b"))
         self.drain("--create-tables")
         for name in "ab":
@@ -183,7 +183,7 @@ class Settings(StoresTest):
         eventually(lambda: self.drain("--purge-after", "1ms") and all(
             self.succeed("list", "--store", name, "--json").stdout == "" for name in "ab"))
 
-    def test_dead_events_name_their_store(self):
+    def test_the_warning_about_dead_events_names_their_store_in_the_retry_command(self):
         self.prepare(store("a", '[[store.route]]\nto = "exec:false?other=reject"\n') + STDOUT + store("b"), a=1, b=1)
         done = self.call("relay", "--drain", "--fail-on-dead")
         self.assertEqual(done.returncode, 3, done.stderr)
@@ -192,13 +192,13 @@ class Settings(StoresTest):
 
 
 class Sharing(StoresTest):
-    def test_a_rate_limit_is_shared_by_all_stores_and_a_drain_leaves_nothing(self):
+    def test_a_rate_limit_is_shared_by_all_stores_and_a_drain_still_delivers_every_event(self):
         self.prepare(STDOUT + 'rate = "20/s"\n' + stores(*"abcdef"), **dict.fromkeys("abcdef", 10))
         begun = time.monotonic()
         self.assertEqual(len(numbers(self.drain().stdout)), 60)
         self.assertGreater(time.monotonic() - begun, 1.9)  # 20 at once, 40 in two seconds
 
-    def test_waiting_for_the_one_worker_costs_no_attempt(self):
+    def test_events_that_wait_for_a_worker_shared_between_stores_use_up_no_attempt(self):
         self.program("slow", "mkdir inside || exit 1\nsleep 0.4\nrmdir inside\n")
         # Recovery is off, since on a busy machine a heartbeat may come late.
         text = '[relay]\nlease = "1500ms"\nrecovery = "1h"\n[[route]]\nto = "exec:./slow"\n' + stores(*"abcde")
@@ -306,7 +306,7 @@ class Outages(StoresTest):
         self.assertIn("1 of 2 stores can't be opened", self.succeed("relay", "--check").stderr)
         self.assertEqual(self.call("relay", "--check", "--drain").returncode, 1)
 
-    def test_a_reload_adds_a_store_while_another_is_away(self):
+    def test_a_reload_adds_a_store_while_another_store_is_unavailable(self):
         self.start("relay", self.prepare(STDOUT + stores("lost", "a"), a=0))
         self.configure(STDOUT + stores("lost", "a", "a"))
         self.hang_up(AS_BEFORE)
@@ -330,7 +330,7 @@ class Outages(StoresTest):
         return subprocess.run([TESTS.parent / "tools" / "mysql-server", *words, self.folder / "mariadb"],
                               capture_output=True, text=True, timeout=2 * PATIENCE, check=check).stdout.strip()
 
-    def test_a_database_that_is_down_at_the_start_and_again_later(self):
+    def test_a_database_down_at_startup_or_later_blocks_no_other_store_and_is_served_when_it_is_back(self):
         if not has("mysql:"):
             self.skipTest("this build has no MySQL")
         self.listens()

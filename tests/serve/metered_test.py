@@ -127,13 +127,13 @@ class Metered(unittest.TestCase):
         self.assertNotIn(REFUSES, self.drain(lambda _: 429, status=1))
         self.assertEqual(len(self.requests), 1)
 
-    def test_an_echo_of_the_decompressed_payload_is_masked(self) -> None:
+    def test_a_payload_echoed_in_the_receivers_error_is_masked_in_the_log_also_with_gzip(self) -> None:
         self.world.put([event(1, event_payload={"card": "4111 1111 1111 1111 0000"})])
         log = self.drain(lambda one: Reply(415, plain_body(one).decode()[-60:]), status=1)
         self.assertIn(REFUSES, log)
         self.assertNotIn("1111 1111", log)
 
-    def test_compression_needs_batches(self) -> None:
+    def test_gzip_compression_is_refused_without_batch_mode(self) -> None:
         done = self.world.waybill("relay", "--check", "--to", "http://127.0.0.1/?compression=gzip", status=2)
         self.assertIn("needs mode=batch", done.stderr + done.stdout)
 

@@ -67,7 +67,7 @@ class OutageTest(DaemonTest):
                          [("unavailable", 429)] * 2)
         self.assertRegex(self.says("show", "E0"), r"(?m)^kept +\d{4}-.* delivered +\d+ms +HTTP 200: thanks$")
 
-    def test_a_proxy_without_its_backend_is_down_across_drains_and_resume_lifts_the_pause(self):
+    def test_a_route_that_stays_down_across_drains_is_paused_automatically_and_resume_lifts_the_pause(self):
         self.configure(f'{NOTICES}[[route]]\nto = "{self.receiver.url}"\n{POLICY}')
         self.world.put([event(number, max_retry_count=1000) for number in range(5)])
         eventually(lambda: self.call("relay", "--drain") and self.told() == {"route:*": ["paused"]})
@@ -78,7 +78,7 @@ class OutageTest(DaemonTest):
         self.assertNotIn("paused", self.says("stats"))
         self.assertEqual(self.told(), {"route:*": ["paused", "resumed"]})
 
-    def test_a_device_keeps_no_history_unless_it_is_asked_to(self):
+    def test_the_device_profile_keeps_no_history_of_attempts_unless_the_attempts_option_is_set(self):
         self.receiver.status = 200
         for number, options in enumerate(("", "&attempts=100")):
             self.configure(f'store = "sqlite:events.db?profile=device{options}"\n'

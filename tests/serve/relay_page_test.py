@@ -49,7 +49,7 @@ class RelayPage(unittest.TestCase):
         self.assertEqual(self.ask("/check?age-warn=soon")[0], 400)
         self.assertEqual(self.ask("/check?agewarn=1s")[0], 400)
 
-    def test_check_is_unknown_where_no_relay_answers(self):
+    def test_check_exits_with_status_unknown_when_no_relay_answers_at_the_address(self):
         with socket.socket() as unused:
             unused.bind(("127.0.0.1", 0))
             done = self.check(str(unused.getsockname()[1]), status=3)

@@ -121,14 +121,14 @@ class SearchTest(unittest.TestCase):
         self.assertEqual((first["first"][:19], first["last"][:19]), ("1970-01-01T00:00:00", "1970-01-01T00:05:42"))
         self.assertEqual(len(self.lines("list", "--reason-like", first["reason"]["values"][0])), 20)
 
-    def test_a_late_large_group_is_counted_exactly_among_thousands_of_small_ones(self):
+    def test_group_by_reason_counts_the_largest_group_exactly_even_after_thousands_of_small_groups(self):
         letters = str.maketrans(string.digits, "ghijklmnop")
         self.make_dead("late" if at >= 2500 and at % 100 == 0 else str(at).translate(letters) for at in range(5000))
         done = self.verb("list", "--group-by", "reason", "--limit", "1")
         self.assertRegex(done.stdout, r" 25 +dead .* late\n")
         self.assertIn("4975", done.stderr)
 
-    def test_a_mistake_changes_nothing_and_is_explained(self):
+    def test_cancel_with_a_mistaken_filter_explains_the_mistake_and_cancels_nothing(self):
         self.world.put([event(1, topic="order.paid")])
         for flag, text, told in [("--topic-like", "x,", "is empty"), ("--search", " ", "is empty"),
                                  ("--route", "none", "no relay has run"), ("--group", "?", "not the id")]:

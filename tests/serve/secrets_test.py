@@ -58,7 +58,7 @@ class Secrets(unittest.TestCase):
         with contextlib.closing(sqlite3.connect(self.folder / "a.db", timeout=PATIENCE)) as database, database:
             return database.execute(statement) if statement else "\n".join(database.iterdump())
 
-    def test_no_view_shows_a_token_before_a_host(self):
+    def test_a_token_in_a_broker_urls_user_part_is_masked_in_all_output_and_in_the_store(self):
         self.need("nats", "redis")
         urls = {"a": f"nats://{TOKEN}@{self.nobody}/a", "b": f"redis://{TOKEN}@{self.nobody},{self.nobody}/b",
                 "c": f"redis://:{TOKEN}@{self.nobody}/c",
@@ -92,7 +92,7 @@ class Secrets(unittest.TestCase):
                     f"kafka://{TOKEN}@{self.nobody}:x/a"):
             self.assertNotIn(TOKEN, waybill("relay", self.store, "--check", "--to", url, status=2).stderr)
 
-    def test_metadata_of_an_earlier_release_keeps_its_pause_and_no_longer_shows_the_token(self):
+    def test_a_token_that_an_earlier_release_stored_is_masked_and_its_route_stays_paused(self):
         self.need("nats")
         url = f"nats://{TOKEN}@{self.nobody}/a"
         waybill("relay", self.store, "--drain", "--to", f"MQ:old={url}")

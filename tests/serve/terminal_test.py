@@ -67,7 +67,7 @@ class Relay(AtTerminal):
         self.see("\x1b\\[Kdelivered 3, failed 0, dead 0, left 0")
         self.assertEqual(relay.wait(timeout=PATIENCE), 0)
 
-    def test_a_second_ctrl_c_ends_relay_and_program_and_loses_nothing(self):
+    def test_a_second_ctrl_c_ends_the_relay_and_its_exec_program_and_keeps_the_events_in_the_backlog(self):
         self.interrupt_twice(self.hanging_relay())
         self.assertEqual((self.world.stats()["backlog"], self.world.attempts()), (2, 0))
         os.write(self.terminal, b"the end")
@@ -75,7 +75,7 @@ class Relay(AtTerminal):
             self.assertEqual(self.world.stats()["by_status"]["pending"], 2)
             eventually(lambda: not Path("/proc", (self.folder / "pid").read_text().strip(), "cwd").exists())
 
-    def test_a_second_ctrl_c_does_not_wait_for_the_store(self):
+    def test_a_second_ctrl_c_ends_the_relay_even_while_the_store_is_locked(self):
         relay = self.hanging_relay()
         with contextlib.closing(sqlite3.connect(self.folder / "events.db", timeout=PATIENCE)) as database:
             database.execute("BEGIN IMMEDIATE")

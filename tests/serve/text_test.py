@@ -153,7 +153,7 @@ class Lines(InWorld):
             self.assertNotIn("\nforged", log)
             self.assertNotRegex(log, STEERING)
 
-    def test_open_files_and_placeholders_that_stay_text_are_warned_of(self):
+    def test_world_readable_secret_files_and_unknown_placeholders_get_a_warning(self):
         address = f"http://127.0.0.1:{free_port()}/{SECRET}?token_file=my token"
         for name, text in {"my token": SECRET, "c.toml": f'[[route]]\nto = "{address}"'}.items():
             (self.world.folder / name).write_text(text)
@@ -203,7 +203,7 @@ class Filters(InWorld):
             self.assertEqual(self.asked(server, **{name: text}), numbers)
         self.world.waybill("cancel", "--status", ",", status=2)
 
-    def test_a_list_of_large_payloads_is_not_held_at_once(self):
+    def test_list_streams_events_with_large_payloads_instead_of_loading_them_all_first(self):
         self.world.put(event(at) for at in range(51))
         with contextlib.closing(sqlite3.connect(self.world.folder / "events.db")) as file, file:
             file.execute("UPDATE biz_outbox_event SET event_payload = ?", [json.dumps("x" * 100_000)])

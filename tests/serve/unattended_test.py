@@ -95,7 +95,7 @@ class GoingOn(Device):
                 eventually(lambda: len(self.taken()) == 5)
                 self.assertEqual([one for one in self.taken() if one != "other"], [f"r{n}" for n in range(4)])
 
-    def test_an_event_that_died_before_the_settings_blocks_nothing(self) -> None:
+    def test_an_event_that_died_earlier_stops_blocking_once_the_unattended_settings_are_used(self) -> None:
         self.begin(f"max_events=5&{DROPS}")
         self.put(reading("poison", "alarm"), reading("behind"))
         self.assertEqual(self.relay("--drain").wait(PATIENCE), 0)
@@ -103,7 +103,7 @@ class GoingOn(Device):
         self.relay(*UNATTENDED, "--write-once")
         eventually(lambda: self.taken() == ["behind"])
 
-    def test_a_buffer_that_rejects_is_not_filled_by_dead_events_that_are_cancelled(self) -> None:
+    def test_dead_events_fill_max_events_unless_the_unattended_settings_cancel_them(self) -> None:
         for flags, status in (((), 1), (UNATTENDED, 0)):
             self.begin("max_events=3")
             self.put(*({**reading(f"poison{n}"), "aggregate_id": str(n)} for n in range(3)))
@@ -133,7 +133,7 @@ class Telling(Device):
         self.assertIn('\nwaybill_class_dropped_total{class="debug.*"} 2\n', self.metrics())
         self.assertEqual(self.world.get("stats")["dropped_by_class"][1], {"class": "debug.*", "events": 2})
 
-    def test_a_salvage_warns_for_a_while_and_later_drops_do_not_hide_it(self) -> None:
+    def test_check_warns_about_a_recently_salvaged_file_even_after_later_events_are_dropped(self) -> None:
         self.begin(f"max_events=1&{DROPS}")
         told = "the damaged file was salvaged: 3 events are lost: 151 to 153"
         self.salvaged(25 * 3600)

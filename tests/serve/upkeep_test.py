@@ -59,7 +59,7 @@ class Upkeep(DaemonTest):
         self.world.waybill(*drain)
         self.assertEqual(self.value("SELECT count(*) FROM waybill_note WHERE name LIKE 'upkeep%'"), 0)
 
-    def test_a_dry_run_says_what_the_real_one_does(self):
+    def test_a_dry_run_of_archive_or_purge_writes_nothing_and_prints_the_same_count_as_the_real_run(self):
         for verb, age, count in (("archive", "30d", 89), ("purge", "7d", 96)):
             version = self.value("PRAGMA data_version")
             self.assertIn(f"{count} events would be", self.world.waybill(verb, "--older-than", age, "--dry-run").stdout)

@@ -31,7 +31,7 @@ class UsageTest(unittest.TestCase):
     def verbs(self):
         return re.findall(r"^  (?!waybill )([a-z]+) ", self.call("help").stdout, re.M)
 
-    def test_overview_and_man_page_have_the_same_groups(self):
+    def test_help_and_the_man_page_list_the_same_groups_of_commands(self):
         groups = re.findall(r"^([A-Z][a-z ]+):\n  (?!waybill )", self.call("--help").stdout, re.M)
         self.assertGreater(len(groups), 4)
         self.assertEqual(len(set(groups)), len(groups))
@@ -46,7 +46,7 @@ class UsageTest(unittest.TestCase):
                          r"--format FORMAT [^(]*\(auto, events or cloudevents\); default: auto --")
         self.assertRegex(helps["list"], r"--newest .*not with --group-by\n")
 
-    def test_errors_of_the_parser_are_sentences(self):
+    def test_invalid_flags_get_error_messages_in_plain_sentences(self):
         for words, sentence in (("relay --order random", "--order must be none or aggregate, not 'random'"),
                                 ("relay --drain=maybe", "--drain must be true or false, not 'maybe'"),
                                 ("relay --batch 1 --batch 2", "--batch takes one value, but has several"),
@@ -78,7 +78,7 @@ class UsageTest(unittest.TestCase):
             for text in texts:
                 self.assertRegex(self.check_config(text), rf"a\.toml:{len(text.splitlines())}: .*{cure}")
 
-    def test_deep_toml_is_refused_but_dots_in_texts_are_not(self):
+    def test_deeply_nested_toml_is_refused_but_dots_and_brackets_in_strings_are_accepted(self):
         key = "a." * 100_000 + "a"
         for text in (f"{key} = 1", f"[{key}]", f"[[{key}]]", f"a = {{{key} = 1}}", '"a" . ' * 100_000 + "a = 1",
                      "a = " + "[" * 100_000, "a = " + "{a = " * 100_000, f"a = '''\n''''\nb = \"\\\"\"\n{key} = 1"):
@@ -86,7 +86,7 @@ class UsageTest(unittest.TestCase):
         many = ".[{" * 20
         self.check_config(f"# it's {many}\ncritical = [\"\\\"{many}\", '{many}', '''\n{many}''', 'C:\\temp']", status=0)
 
-    def test_every_verb_that_lists_json_prints_it(self):
+    def test_manual_serve_and_keygen_print_json_with_the_json_flag_and_print_sql_ignores_it(self):
         lines = [json.loads(line) for line in self.call("manual", "--json").stdout.splitlines()]
         self.assertEqual([line["verb"] for line in lines], self.verbs())
         # SQL is no result, so a `json` that the configuration sets for all verbs must not spoil it.
@@ -107,7 +107,7 @@ class UsageTest(unittest.TestCase):
         for time in times:
             self.assertEqual(len(self.world.lines("list", "--since", time, "--until", "1700000000000001")), len(times))
 
-    def test_a_huge_line_in_gzip_is_refused_before_its_end(self):
+    def test_put_refuses_a_huge_line_in_a_gzip_file_without_decompressing_all_of_it(self):
         line, mebibyte = json.dumps(event(1)).encode() + b"\n", gzip.compress(b"x" * 2**20)
         path = self.world.folder / "events.gz"
         for begin in (line + b'{"a":"', b'[{"a":"'):

@@ -58,7 +58,7 @@ class Waiting(unittest.TestCase):
         self.assertIn("WAYBILL OK", self.say("check"))
         self.assertIn('"E1"', self.say("relay", "--drain", "--to", "stdout:"))
 
-    def test_events_behind_retries_are_counted_in_every_view_and_in_the_log(self):
+    def test_events_blocked_by_a_retrying_event_are_shown_in_stats_doctor_metrics_and_the_log(self):
         self.world.put([event(number, number % 5) for number in range(258)])
         self.relay("--to", "exec:false", "--order", "aggregate", "--retry", "1h")
         blocked = "253 events for *=exec:false are blocked"
@@ -183,7 +183,7 @@ class Jobs(unittest.TestCase):
         answer = self.world.post("cancel", {"filter": {"status": "dead"}, "deliveries": "include"})
         self.assertEqual((answer["changed"], answer["deliveries"]), (4, 4))
 
-    def test_the_events_of_a_period_are_sent_again(self):
+    def test_send_again_with_since_and_until_resends_only_the_events_of_that_period(self):
         self.assertIn("--again", self.world.waybill("send", "E1", status=1).stderr)
         period = ("--since", "2020-01-02", "--until", "2020-01-03")
         self.assertEqual(self.say("send", "--again", *period), "1 event queued")
@@ -219,7 +219,7 @@ class Settings(unittest.TestCase):
             log = self.world.waybill("relay", "--drain", "--config", "a.toml", status=status, **environment).stderr
         return log, receiver.requests[-1].headers["Authorization"] if receiver.requests else None
 
-    def test_variables_are_taken_from_the_environment_only_on_request(self):
+    def test_variables_in_the_configuration_file_are_expanded_only_with_expand_env(self):
         route = '[[route]]\nto = "URL"\nbearer_token = "%s"\n'
         log, sent = self.deliver(route % "${TOKEN}", TOKEN="abc")
         self.assertEqual(sent, "Bearer ${TOKEN}")
@@ -242,7 +242,7 @@ class Settings(unittest.TestCase):
         for verb in "list", "relay", "consume":
             self.assertIn("UNSET_ONE is not set", self.world.waybill(verb, "--config", "a.toml", status=2).stderr)
 
-    def test_a_relay_says_that_it_leaves_the_sources_of_its_file_alone(self):
+    def test_a_relay_without_the_sources_flag_logs_that_it_ignores_the_configured_sources(self):
         log = self.deliver('[[route]]\nto = "URL"\n[[source]]\nurl = "nats://127.0.0.1:1/orders"\n')[0]
         self.assertIn("does not read the sources of 'a.toml'; add --sources", log)
 

@@ -25,7 +25,7 @@ class Wear(DaemonTest):
         super().setUp()
         self.world.waybill("init", store=DEVICE)
 
-    def test_a_lone_event_writes_less_than_10_kb(self):
+    def test_storing_and_delivering_a_single_event_writes_less_than_10_kb(self):
         relay = self.world.start(WAYBILL, "relay", "--store", DEVICE, "--to", "stdout:", stdout=subprocess.PIPE,
                                  stderr=subprocess.DEVNULL)
         put = self.world.start(WAYBILL, "put", "--store", DEVICE, "--batch", "1", stdin=subprocess.PIPE,
@@ -41,7 +41,7 @@ class Wear(DaemonTest):
         self.assertLess((written[-1] - written[0]) / count, 10_000)
 
     @unittest.skipUnless(has("http"), "this build has no HTTP")
-    def test_a_destination_that_stays_down_writes_nothing_more(self):
+    def test_probing_a_destination_that_stays_down_causes_no_further_disk_writes(self):
         self.world.waybill("put", stdin=reading(1) + reading(2), store=DEVICE)
         asked = self.keep(Receiver(lambda _: 401))
         self.start("relay", f'store = "{DEVICE}"\n[[route]]\nto = "{asked.url}/"\nbreaker = "50ms"\n')

@@ -81,7 +81,7 @@ class Relays(WriteOnceTest):
         self.assertEqual((self.problems(), self.warnings("once"), self.warnings("usual")), ([], [], []))
         self.assertEqual(len((self.world.folder / "sent").read_text().splitlines()), 200)
 
-    def test_a_relay_warns_once_of_an_earlier_release_and_every_view_names_the_conflict(self):
+    def test_a_write_once_conflict_with_an_older_relay_is_logged_once_and_shown_by_stats_check_and_doctor(self):
         usual = self.start("usual", "*.paid")
         self.date_back()
         once = self.start("once", "order.*", "--write-once")
@@ -135,12 +135,12 @@ class Unwritten(WriteOnceTest):
         self.assertEqual(len(self.say("relay", "--drain", "--to", "stdout:").splitlines()), 1)
         self.assertEqual(self.figures(), (0, None, 0, 0))
 
-    def test_check_reports_an_old_undelivered_event_before_the_recorded_deliveries(self):
+    def test_check_reports_an_old_undelivered_event_with_a_lower_id_than_the_write_once_deliveries(self):
         self.record(2, [2, 3, 4, 5])
         self.world.put([event(6)])
         self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))
 
-    def test_check_reports_an_old_undelivered_event_after_the_recorded_deliveries(self):
+    def test_check_reports_an_old_undelivered_event_with_a_higher_id_than_the_write_once_deliveries(self):
         self.record(1, [1, 2, 3, 4])
         self.world.put([event(6)])
         self.assertIn("WAYBILL CRITICAL - backlog 2,", self.say("check", status=2))

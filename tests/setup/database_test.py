@@ -57,7 +57,7 @@ class AnyDatabase(Newcomer):
         self.create("order_outbox", LOCAL_MESSAGES, LOCAL_ROW)
         self.assertEqual(self.delivered(self.set_up(self.url)), [PAYLOAD])
 
-    def test_a_layout_can_be_named_for_any_table(self):
+    def test_the_layout_option_lets_setup_use_a_table_of_any_name(self):
         self.create("letters", LOCAL_MESSAGES, LOCAL_ROW)
         answer = self.set_up(self.url + "?layout=outbox&table=letters")
         self.assertNotIn("retention", answer["findings"])
@@ -70,7 +70,7 @@ class AnyDatabase(Newcomer):
         self.assertIn("outboxevent (table=debezium), outbox (table=outbox)", said)
         self.assertEqual(self.set_up(self.url + "?table=outbox")["table"], "outbox")
 
-    def test_an_unknown_outbox_is_not_passed_over_and_can_be_described(self):
+    def test_setup_refuses_an_outbox_table_of_unknown_layout_until_a_mapping_describes_it(self):
         self.create("my_outbox", "(id BIGINT PRIMARY KEY, body TEXT, state VARCHAR(9))",
                     """VALUES (1, '{"cents":5}', 'NEW')""")
         self.assertIn("'my_outbox' (id, body, state) has no layout",
@@ -102,7 +102,7 @@ class Sqlite(AnyDatabase):
         super().setUp()
         self.url = f"sqlite:{self.folder}/shop.db"
 
-    def test_a_table_without_a_status_gets_a_trigger_from_init_alone(self):
+    def test_setup_leaves_the_trigger_for_a_table_without_a_status_column_to_init(self):
         self.create("outbox", DEBEZIUM, DEBEZIUM_ROW)
         before = (self.folder / "shop.db").read_bytes()
         answer = self.set_up(self.url)
@@ -110,7 +110,7 @@ class Sqlite(AnyDatabase):
         self.assertIn("`init` adds a trigger", answer["reason"])
         self.assertEqual(self.delivered(answer), [PAYLOAD])
 
-    def test_a_store_keeps_its_preset(self):
+    def test_setup_keeps_an_existing_stores_preset_unless_another_is_given(self):
         self.waybill("init", "--store", self.url, "--preset", "device")
         self.assertEqual(self.set_up(self.url)["preset"], "device")
         self.assertEqual(self.set_up(self.url, "stdout:", "--force", "--preset", "production")["preset"], "production")
@@ -145,7 +145,7 @@ class AnyServer(AnyDatabase):
         sql(self.url, f"GRANT SELECT ON {table} TO {self.name}")
         return changed(self.url, user=f"{self.name}:p%40ss%2Fw")
 
-    def test_a_table_without_a_status_is_followed_in_the_log(self):
+    def test_a_table_without_a_status_column_is_set_up_for_change_data_capture(self):
         self.create("outboxevent", DEBEZIUM, DEBEZIUM_ROW)
         answer = self.set_up(self.url + "?max_payload=2MiB")
         self.assertEqual(answer["method"], "log")
@@ -153,7 +153,7 @@ class AnyServer(AnyDatabase):
         self.assertEqual(sql(self.url, self.tables), [("outboxevent",)])
         self.assertEqual(self.delivered(answer), [PAYLOAD])
 
-    def test_each_products_own_table_is_found(self):
+    def test_each_table_of_debezium_modulith_cap_and_masstransit_is_detected_with_its_layout(self):
         for form in (products.Quarkus, products.Modulith2, products.Cap, products.MassTransit):
             with self.subTest(form.product):
                 self.setUp()
@@ -167,7 +167,7 @@ class AnyServer(AnyDatabase):
         answer = self.set_up(self.url)
         self.assertEqual((answer["method"], self.delivered(answer)), ("poll", [PAYLOAD]))
 
-    def test_a_log_that_needs_a_change_of_the_server_is_not_chosen(self):
+    def test_a_user_without_replication_rights_gets_polling_and_advice_on_the_grants(self):
         self.create("outboxevent", DEBEZIUM, DEBEZIUM_ROW)
         answer = self.set_up(self.reader("outboxevent"))
         self.assertEqual(answer["method"], "poll")
@@ -186,14 +186,14 @@ class AnyServer(AnyDatabase):
         self.assertNotIn("p%40ss", (self.folder / "waybill.toml").read_text())
         self.assertEqual(self.delivered(answer), [PAYLOAD])
 
-    def test_a_url_of_jdbc_is_taken(self):
+    def test_a_jdbc_url_is_accepted_and_its_password_is_moved_to_a_variable(self):
         parts = urlsplit(self.url)
         answer = self.set_up(f"jdbc:{parts.scheme}://{self.server.host}/{self.name}?user={parts.username}"
                              f"&password={parts.password}&characterEncoding=utf8")
         self.assertEqual(answer["variables"], ["WAYBILL_DATABASE_PASSWORD"])
         self.assertEqual(self.delivered(answer), [])
 
-    def test_a_server_that_is_away_or_refuses_gets_one_message_and_no_file(self):
+    def test_a_server_that_is_down_or_refuses_the_login_gives_one_error_line_and_setup_writes_no_file(self):
         for url in (changed(self.url, hosts=[f"127.0.0.1:{self.closed_port()}"]), changed(self.url, database="nowhere"),
                     changed(self.url, user="waybill:hunter2")):
             said = self.refusal("setup", "--store", url, "--to", "stdout:", status=1)
@@ -206,13 +206,13 @@ class Mariadb(AnyServer):
     tables = "SHOW TABLES"
     new_user = "CREATE USER {name} IDENTIFIED BY '{password}'"
 
-    def test_a_new_store_gets_the_zone_of_the_server(self):
+    def test_a_new_store_gets_the_servers_time_zone_unless_the_url_sets_one(self):
         self.set_up(self.url)
         self.assertTrue(self.settings()["store"].endswith("?time_zone=+08:00"))
         self.set_up(self.url + "?time_zone=UTC", "stdout:", "--force")
         self.assertTrue(self.settings()["store"].endswith("?time_zone=UTC"))
 
-    def test_daylight_saving_time_needs_the_name_of_the_zone(self):
+    def test_daylight_saving_time_on_the_server_is_reported_and_a_named_jdbc_time_zone_is_used(self):
         self.server.sql("SET GLOBAL time_zone = 'SYSTEM'")
         self.addCleanup(self.server.sql, "SET GLOBAL time_zone = '+08:00'")
         self.assertIn("has daylight saving time", self.set_up(self.url)["findings"]["time-zone"]["detail"])
@@ -225,12 +225,12 @@ class Mariadb(AnyServer):
         findings = self.set_up(f"jdbc:{self.url}?serverTimezone=GMT%2B8", "stdout:", "--force")["findings"]
         self.assertNotIn("driver-zone", findings)
 
-    def test_a_store_that_exists_is_not_moved_to_another_zone(self):
+    def test_a_store_that_already_exists_gets_no_time_zone_option_from_setup(self):
         self.waybill("init", "--store", self.url)
         self.set_up(self.url)
         self.assertNotIn("time_zone", self.settings()["store"])
 
-    def test_a_server_on_which_no_relay_could_write_gets_no_file(self):
+    def test_a_server_with_binlog_format_statement_makes_setup_fail_and_write_no_file(self):
         self.waybill("init", "--store", self.url)
         self.server.sql("SET GLOBAL binlog_format = 'STATEMENT'")
         self.addCleanup(self.server.sql, "SET GLOBAL binlog_format = 'ROW'")
@@ -248,7 +248,7 @@ class Postgres(AnyServer):
     tables = "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
     new_user = "CREATE ROLE {name} LOGIN PASSWORD '{password}'"
 
-    def test_no_slot_and_no_publication_is_made(self):
+    def test_setup_creates_no_replication_slot_or_publication(self):
         self.create("outboxevent", DEBEZIUM, DEBEZIUM_ROW)
         self.assertEqual(self.set_up(self.url)["method"], "log")
         self.assertEqual(sql(self.url, "SELECT pubname FROM pg_publication UNION ALL SELECT slot_name FROM "

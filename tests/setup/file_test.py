@@ -28,7 +28,7 @@ class Files(Newcomer):
         self.assertEqual(self.settings(),
                          {"preset": "production", "store": f"sqlite:{self.folder}/a.db", "route": [{"to": "stdout:"}]})
 
-    def test_no_file_is_replaced_unasked(self):
+    def test_no_file_is_replaced_by_setup_without_force(self):
         secret = ("setup", "--store", STORE, "--to", f"http://127.0.0.1:{self.closed_port()}/?bearer_token={TOKEN}")
         for name in ("waybill.toml", "waybill.env"):
             (self.folder / name).write_text("mine")
@@ -85,7 +85,7 @@ class Files(Newcomer):
         relay.send_signal(signal.SIGHUP)
         eventually(lambda: receiver.requests[-1].headers["Authorization"] == "Bearer new", "the new token")
 
-    def test_odd_names_survive_and_the_file_works_from_another_folder(self):
+    def test_paths_with_special_characters_work_and_the_configuration_can_be_used_from_another_folder(self):
         receiver = self.enterContext(Receiver())
         (self.folder / "my shop").mkdir()
         (self.folder / "token").write_text("t0ken")
@@ -103,27 +103,27 @@ class Files(Newcomer):
         self.assertNotIn("warning", self.send(self.set_up("sqlite:${HOME}.db")))
         self.assertIn("${HOME}.db", self.files())
 
-    def test_several_routes_keep_their_patterns(self):
+    def test_several_to_flags_are_written_as_routes_with_their_patterns(self):
         self.set_up(STORE, "stdout:", "--to", "order.*=exec:cat")
         self.assertEqual(self.settings()["route"], [{"match": "order.*", "to": "exec:cat"}, {"to": "stdout:"}])
 
-    def test_a_destination_that_is_down_is_a_warning(self):
+    def test_setup_warns_but_succeeds_when_the_destination_is_down(self):
         for scheme in ("http", "rocketmq"):
             answer = self.set_up(STORE, f"{scheme}://127.0.0.1:{self.closed_port()}/a", "--force")
             finding = answer["findings"]["destination"]
             self.assertEqual(finding["level"], "warning", finding)
             self.assertIn("its events wait", finding["advice"])
 
-    def test_tls_that_fails_is_found_without_a_request(self):
+    def test_setup_warns_about_a_failing_tls_handshake_without_sending_a_request(self):
         receiver = self.enterContext(Receiver())
         answer = self.set_up(STORE, f"https://127.0.0.1:{receiver.port}/?connect_timeout=1s")
         self.assertEqual((answer["findings"]["destination"]["level"], receiver.requests), ("warning", []))
 
-    def test_a_variable_that_would_win_over_the_file_is_named(self):
+    def test_setup_advises_unsetting_a_variable_that_would_override_the_configuration_file(self):
         self.variables["WAYBILL_STORE"] = STORE
         self.assertEqual(self.set_up(STORE)["findings"]["environment"]["advice"], "unset WAYBILL_STORE")
 
-    def test_wrong_input_gets_one_message_and_no_file(self):
+    def test_invalid_arguments_make_setup_fail_with_advice_and_write_no_file(self):
         web = f"http://127.0.0.1:{self.closed_port()}/"
         for words, advice in [(["--to", "stdout:"], "no store is given"),
                               (["--store", STORE], "no destination is given"),

@@ -46,13 +46,13 @@ class Journey(Newcomer):
 
 
 class MysqlToKafka(Journey):
-    def test_three_commands_deliver_from_mysql_to_kafka(self):
+    def test_setup_init_and_relay_deliver_from_mysql_to_kafka(self):
         server = Server.of(self.stack, "mysql9", "--default-time-zone=+08:00").start()
         self.travel(server.url, *self.start_broker("kafka"), "production")
 
 
 class PostgresToWebhook(Journey):
-    def test_three_commands_deliver_from_postgres_to_a_webhook(self):
+    def test_setup_init_and_relay_deliver_from_postgres_to_a_webhook(self):
         server = Server.of(self.stack, "postgres").start()
         receiver = self.enterContext(Receiver())
         self.travel(server.url, f"{receiver.url}/hook?code=a%2Bb", lambda: [one.body for one in receiver.requests],
@@ -61,7 +61,7 @@ class PostgresToWebhook(Journey):
 
 
 class DeviceToMqtt(Journey):
-    def test_three_commands_deliver_from_sqlite_to_mqtt(self):
+    def test_setup_init_and_relay_deliver_from_sqlite_to_mqtt(self):
         url, read = self.start_broker("mqtt")
         self.travel(f"sqlite:{self.folder}/sensor.db", url.replace("//", "//waybill:waybill@"), read, "device")
 

@@ -18,7 +18,7 @@ class Advice(Newcomer):
         done = self.waybill(*words, status=None)
         self.follow(re.search("waybill init --store .*", done.stdout + done.stderr)[0])
 
-    def test_the_init_that_is_advised_for_a_new_store_gives_it_a_preset(self):
+    def test_the_init_command_suggested_for_a_missing_or_empty_store_includes_a_preset(self):
         for verb, options, is_there, preset in [("stats", "", False, "production"), ("doctor", "", True, "production"),
                                                 ("stats", "?profile=device", False, "device")]:
             with self.subTest(verb=verb, options=options):
@@ -29,13 +29,13 @@ class Advice(Newcomer):
                 self.follow_advice(verb, "--store", "sqlite:a.db" + options)
                 self.assertEqual(self.preset(), preset)
 
-    def test_the_init_that_is_advised_for_a_lost_table_does_not_begin_to_purge(self):
+    def test_the_init_command_suggested_for_a_dropped_outbox_table_sets_no_preset(self):
         self.waybill("init", *STORE)
         subprocess.run(["sqlite3", self.folder / "a.db", "DROP TABLE biz_outbox_event"], check=True)
         self.follow_advice("stats", *STORE)
         self.assertIsNone(self.preset())
 
-    def test_a_store_that_is_created_without_a_preset_is_told_what_is_off(self):
+    def test_creating_a_store_without_a_preset_prints_which_features_are_off(self):
         for words in ("relay", "--to", "stdout:", "--drain", "--create-tables"), ("init",):
             said = self.waybill(*words, *STORE).stderr
             self.assertIn("without a preset: no order, only five attempts, no purging", said)
@@ -44,7 +44,7 @@ class Advice(Newcomer):
         self.follow(re.search("`(waybill init .*)`", said)[1])
         self.assertNotIn("without", self.waybill("init", *STORE).stderr)
 
-    def test_a_preset_below_a_route_is_sent_to_where_init_reads_it(self):
+    def test_a_preset_key_inside_a_route_section_is_refused_with_advice_to_move_it_to_the_top(self):
         (self.folder / "waybill.toml").write_text('store = "sqlite:a.db"\n[[route]]\nto = "stdout:"\npreset = "device"')
         self.assertIn("preset belongs at the top of the file", self.refusal("init", "-c", "waybill.toml"))
 
@@ -63,7 +63,7 @@ class Reports(Newcomer):
     def await_log(self, text):
         eventually(lambda: text in (self.folder / "log").read_text(), text)
 
-    def test_show_does_not_name_todays_route_for_an_event_that_went_elsewhere(self):
+    def test_show_does_not_attribute_a_delivered_event_to_a_route_that_was_configured_later(self):
         self.waybill("put", *STORE, stdin=EVENT)
         self.waybill("relay", *STORE, "--to", "stdout:", "--drain")
         self.waybill("relay", *STORE, "--to", f"http://127.0.0.1:{self.closed_port()}/billing", "--drain")

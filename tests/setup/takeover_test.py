@@ -48,7 +48,7 @@ class Postgres(Shop):
         sql(self.url, f"SELECT pg_create_logical_replication_slot('{prefix}_{self.name}', '{plugin}')")
         return f"{prefix}_{self.name}"
 
-    def test_the_slot_is_taken_over_with_its_unsent_events(self):
+    def test_the_slot_of_a_debezium_connector_is_taken_over_with_its_unsent_events(self):
         self.connect()
         self.write(1)
         answer, settings = self.set_up(self.url), self.settings()
@@ -66,26 +66,26 @@ class Postgres(Shop):
                       self.refusal("setup", "--store", changed(self.url, slot=slot), "--to", "stdout:"))
         self.assertEqual(self.delivered(self.set_up(changed(self.url, slot=slot, publication="one"))), [1])
 
-    def test_a_connector_of_other_tables_is_left_alone(self):
+    def test_a_connector_that_captures_other_tables_is_not_taken_over(self):
         sql(self.url, "CREATE TABLE stock (n integer)")
         self.connect(tables="TABLE stock")
         self.assertEqual(self.delivered(self.set_up(self.url)), [0])
 
-    def test_a_slot_of_another_plugin_overlaps_with_a_new_one(self):
+    def test_a_slot_of_another_plugin_gets_a_new_slot_beside_it_and_advice_to_let_the_connector_finish(self):
         self.connect(plugin="test_decoding")
         self.assert_overlaps(self.set_up(self.url))
 
-    def test_a_connector_may_keep_its_slot(self):
+    def test_a_new_slot_name_in_the_url_leaves_the_connector_its_slot_with_advice_to_let_it_finish(self):
         self.connect()
         self.assert_overlaps(self.set_up(changed(self.url, slot="waybill_outbox")))
 
-    def test_an_account_that_may_not_read_the_slot_gets_no_file_that_polls(self):
+    def test_an_account_without_replication_rights_makes_setup_fail_instead_of_choosing_polling(self):
         self.connect()
         sql(self.url, f"CREATE ROLE {self.name} LOGIN PASSWORD 'x'; GRANT SELECT ON outboxevent TO {self.name}")
         done = self.waybill("setup", "--store", changed(self.url, user=f"{self.name}:x"), "--to", "stdout:", status=1)
         self.assertEqual((f"ALTER ROLE {self.name} REPLICATION" in done.stdout, self.files()), (True, []))
 
-    def test_doctor_does_not_offer_to_drop_the_slot(self):
+    def test_doctor_warns_that_a_connectors_slot_may_hold_unsent_events_and_does_not_advise_dropping_it(self):
         slot = self.connect()
         self.write(1)
         self.waybill("init", "--store", self.url)
@@ -98,7 +98,7 @@ class Postgres(Shop):
 class Mariadb(Shop):
     kind = "mariadb"
 
-    def test_existing_skip_sets_up_the_takeover_from_a_connector(self):
+    def test_setup_suggests_existing_skip_for_replacing_a_connector_and_then_delivers_only_new_rows(self):
         self.assertIn("existing=skip", self.set_up(self.url)["findings"]["sender"]["detail"])
         self.assert_overlaps(self.set_up(changed(self.url, existing="skip"), "stdout:?format=payload", "--force"))
 

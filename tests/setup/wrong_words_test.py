@@ -12,7 +12,7 @@ class WrongWords(Newcomer):
         self.waybill("init", *STORE)
         self.waybill("put", *STORE, stdin=EVENT)
 
-    def test_a_wrong_command_or_flag_is_refused_with_the_right_one(self):
+    def test_a_wrong_command_or_flag_is_refused_with_a_suggestion_of_the_right_one(self):
         self.with_event()
         for words, advice in [
             ("ls", "did you mean 'list'?"),
@@ -78,14 +78,14 @@ class WrongWords(Newcomer):
         self.assertEqual(said.count("unroutable"), 1, said)
         self.assertIn("1 event unroutable: no route takes MQ:orders", said)
 
-    def test_a_route_takes_a_query_as_it_is_written(self):
+    def test_the_query_key_of_a_route_is_appended_to_the_url_unchanged(self):
         self.with_event()
         receiver = self.enterContext(Receiver())
         (self.folder / "a.toml").write_text(f'[[route]]\nto = "{receiver.url}/hook"\nquery = "code=a%2Bb&v=2"')
         self.waybill("relay", *STORE, "-c", "a.toml", "--drain")
         self.assertEqual([request.path for request in receiver.requests], ["/hook?code=a%2Bb&v=2"])
 
-    def test_the_help_of_an_action_has_only_its_flags(self):
+    def test_the_help_of_a_subcommand_lists_only_the_flags_of_that_subcommand(self):
         text = self.waybill("subscriptions", "add", "--help").stdout
         for flag in ("--to ", "--from ", "--secret-file ", "--store "):
             self.assertIn(flag, text)

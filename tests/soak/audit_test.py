@@ -81,7 +81,7 @@ class Deliveries(History):
         expect_after([(40, ["queued"]), (50, ["blocked"]), (70, ["queued"])])
         expect_after([(40, ["queued"]), (70, ["queued", "partition"])], "explained")
 
-    def test_an_uncertain_commit_or_a_deleted_row_need_not_arrive_unless_it_was_put_back(self):
+    def test_an_event_with_an_uncertain_commit_or_a_deleted_row_may_be_missing_unless_it_was_reinserted(self):
         self.write(3, 12, "in doubt")
         event = self.write(4, 13)
         event.deleted = 14
@@ -107,7 +107,7 @@ class Deliveries(History):
             self.second.outcome, self.second.cancelled = outcome, set(cancelled)
             self.expect("unwanted")
 
-    def test_a_subscription_gets_nothing_older_and_nothing_of_another_type(self):
+    def test_the_audit_reports_a_delivery_that_predates_its_subscription_or_fails_its_type_filter(self):
         self.ledger.destinations = [Destination("a", "all", adding=10.5, added=10.6)]
         self.expect("older")
         self.ledger.destinations = [Destination("a", "all", "SHIPPED")]
@@ -121,7 +121,7 @@ class Deliveries(History):
         self.ledger.arrivals["E1", "route"][0].intact = False
         self.expect("unwanted")
 
-    def test_bytes_have_to_arrive_unchanged_as_bytes_of_their_type(self):
+    def test_the_audit_reports_a_binary_payload_whose_bytes_or_content_type_changed(self):
         self.first.media_type = "application/x-protobuf"
         body = self.first.body()
         self.assertRaises(UnicodeDecodeError, body.decode)
@@ -203,13 +203,13 @@ class Repetitions(History):
         self.ledger.arrivals["E1", "all"][0].acknowledged = False
         self.expect()
 
-    def test_a_row_that_was_put_back_may_come_once_more(self):
+    def test_a_deleted_and_reinserted_row_excuses_exactly_one_duplicate(self):
         self.first.deleted, self.first.put_back = 22, 23
         self.expect()
         self.arrive("E1", "all", 26)
         self.expect("repeated")
 
-    def test_a_replay_sends_both_copies_of_a_row_that_was_put_back(self):
+    def test_a_replay_may_send_a_reinserted_row_twice_only_if_the_store_keeps_both_copies(self):
         self.first.deleted, self.first.put_back = 22, 23
         self.ledger.replays.append(Replay(ALL, 23, 24, 1, None))
         self.arrive("E1", "all", 26)
@@ -333,7 +333,7 @@ class Views(History):
         self.ledger.probes.append(Probe("a", 15, 15.1, 1, True))
         self.assertEqual(len(list(check_tells(self.ledger))), 1)
 
-    def test_setting_the_clock_back_excuses_check_only_for_events_created_before(self):
+    def test_check_may_overlook_an_overdue_event_only_if_the_clock_was_set_back_after_its_creation(self):
         self.ledger.probes.append(Probe("a", 15, 16, 1, True))
         self.ledger.stepped_back = 12
         self.expect()

@@ -114,7 +114,7 @@ class OnEachDatabase(RefusedRows):
         self.table = "?table=" + JOBS
         self.assertEqual(self.deliver(), ["J1"])
 
-    def test_a_lost_unique_key_is_made_again_once_no_number_is_there_twice(self):
+    def test_init_recreates_a_dropped_unique_key_only_after_duplicate_event_numbers_are_removed(self):
         self.waybill("init")
         key = self.unique_key
         self.drop_key(key)
@@ -129,7 +129,7 @@ class OnEachDatabase(RefusedRows):
         self.sql(f"DELETE FROM {OUTBOX} WHERE id = 2")
         self.assertIn(f"created index {key}", self.mend())
 
-    def test_a_number_that_is_archived_is_not_delivered_again(self):
+    def test_an_event_whose_number_is_already_in_the_archive_is_not_delivered_again(self):
         self.waybill("init")
         long = "事" * 64
         for number in ("same", long):
@@ -146,7 +146,7 @@ class OnEachDatabase(RefusedRows):
         self.waybill("retry", "--status", "dead")
         self.assertEqual(self.deliver(), [long[:62] + "#4"])
 
-    def test_neither_a_job_nor_a_subscription_gets_an_archived_number_again(self):
+    def test_an_event_number_in_the_archive_is_not_delivered_again_as_a_job_or_to_a_subscription(self):
         self.waybill("init")
         self.waybill("subscriptions", "add", "all", "--to", "stdout:", "--allow-destination", "stdout:")
         for table, to in ((OUTBOX, ("--to", "subscriptions:", "--allow-destination", "stdout:")), (JOBS, ())):
@@ -201,7 +201,7 @@ class OnEachDatabase(RefusedRows):
         self.insert("second", id=8 << 50, create_time=self.time(0.3), publish_status=2)
         self.assertRegex(self.findings()["id-order"], "second of ORDER 1 was written after first.*Snowflake")
 
-    def test_doctor_names_ids_that_the_database_gives_beside_snowflake_ids(self):
+    def test_doctor_warns_when_auto_increment_ids_are_mixed_with_snowflake_ids(self):
         self.waybill("init")
         for number, own_id in (("first", 9 << 50), ("twin", (9 << 50) + 1), ("own", (9 << 50) + (1 << 22))):
             self.insert(number, id=own_id, create_time=self.time(0.1), publish_status=2)
@@ -209,7 +209,7 @@ class OnEachDatabase(RefusedRows):
         self.insert("given", id=(9 << 50) + (1 << 22) + 1, create_time=self.time(5), publish_status=2)
         self.assertRegex(self.findings()["mixed-ids"], "event own has an id of its writer's own.* id of given")
 
-    def test_the_printed_statements_run_one_by_one_in_a_tools_transaction(self):
+    def test_the_statements_of_print_sql_can_run_one_by_one_inside_a_migration_tools_transaction(self):
         script = self.waybill("init", "--print-sql").stdout
         self.assertNotRegex(script, r"(?m)/\*|--|^(BEGIN|COMMIT)")
         statements = script.strip().split(";\n\n")
@@ -468,7 +468,7 @@ class OnPostgres(Store, OnEachDatabase):
         self.insert("E2")
         self.assertEqual(self.deliver(), ["E1", "E2"])
 
-    def test_indexes_of_another_table_are_not_taken_for_ours(self):
+    def test_an_index_left_on_a_renamed_table_is_not_mistaken_for_the_index_of_the_new_outbox(self):
         self.waybill("init")
         self.sql(f"ALTER TABLE {OUTBOX} RENAME TO former; CREATE TABLE {OUTBOX} (LIKE former INCLUDING ALL "
                  "EXCLUDING INDEXES, PRIMARY KEY (id))")

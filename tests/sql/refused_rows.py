@@ -54,7 +54,7 @@ class RefusedRows:
             finally:
                 relay.terminate()
 
-    def test_an_event_whose_success_is_refused_is_dead_and_not_sent_again(self):
+    def test_a_delivered_event_whose_row_cannot_be_marked_succeeded_becomes_dead_and_is_not_resent(self):
         for end in self.each_refusal("NEW.event_no = 'E3' AND NEW.publish_status = 2"):
             self.assertEqual(self.deliver(), NUMBERS)
             self.assertEqual((len(self.numbers_in(2)), self.numbers_in(3)), (8, ["E3"]))
@@ -70,7 +70,7 @@ class RefusedRows:
             self.assertIn("row of event E3", self.findings()["refused-row"])
             self.sql(end)
 
-    def test_a_write_once_relay_sends_a_refused_event_once(self):
+    def test_a_write_once_relay_sends_an_event_only_once_even_if_its_row_refuses_updates(self):
         for end in self.each_refusal("NEW.event_no = 'E3'"):
             once = ("--to", "stdout:", "--write-once")
             self.assertEqual(self.deliver(*once), NUMBERS)

@@ -46,7 +46,7 @@ class Ci(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return [call.strip() for call in re.findall("^called: (.*)", done.stdout, re.MULTILINE)]
 
-    def test_any_three_consecutive_changes_run_all_ci_groups(self):
+    def test_any_three_consecutive_commits_together_run_all_ci_groups(self):
         chance = random.Random(1)
         everything = set(self.calls("--all"))
         runs = []
@@ -72,7 +72,7 @@ class Ci(unittest.TestCase):
             labels = {one["name"]: one["value"] for one in test["properties"]}.get("LABELS", [])
             self.assertEqual(sum(map(subjects.count, labels)), 1, f"{test['name']}, with the labels {labels}")
 
-    def test_running_each_listed_group_equals_running_all(self):
+    def test_running_each_ci_group_from_list_runs_the_same_commands_as_the_all_flag(self):
         groups = self.call(".ci/run", "--list").stdout.split()
         self.assertEqual([call for group in groups for call in self.calls(group)], self.calls("--all"))
 

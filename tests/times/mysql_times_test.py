@@ -124,7 +124,7 @@ class Cases:
         self.insert("in UTC")
         self.assert_now(self.deliver())
 
-    def test_dates_that_no_calendar_has_stop_no_move(self):
+    def test_zero_and_invalid_dates_break_neither_a_change_of_time_zone_nor_delivery_nor_purge(self):
         self.init()
         self.sql("SET sql_mode = 'ALLOW_INVALID_DATES'")
         self.insert("zero", create_time="'0000-00-00'", next_retry_time="'0000-00-00'")

@@ -156,7 +156,7 @@ class AdoptedTables(InFile):
         self.sql("INSERT INTO jobs (due) VALUES (?), (?)", int(time.time() * 1000) + 1_800_000, time.time() + 1800)
         self.assert_now(self.due_times(), 1800)
 
-    def test_an_unreadable_due_time_is_a_bad_row(self):
+    def test_a_row_with_an_unparsable_due_time_is_reported_by_doctor_and_not_delivered(self):
         self.create()
         values = ["tomorrow", "2030-02-31 10:00:00", "2030-01-31 10:00:00 CST", "", None]
         for value in values:

@@ -213,7 +213,7 @@ class Maintenance(unittest.TestCase):
             self.make_pass()
             self.assertEqual(self.count("outbox"), 5760, column)
 
-    def test_the_table_of_jobs_is_purged_and_counted_in_the_same_way(self):
+    def test_old_rows_of_the_job_table_are_purged_and_recorded_in_the_daily_counts(self):
         self.create()
         for first, count, age in ((1, 300, 12), (301, 6000, 1)):
             self.sql("INSERT INTO biz_message_event (event_no, event_type, event_source, biz_type, biz_id, "
@@ -294,14 +294,14 @@ class Maintenance(unittest.TestCase):
             eventually(lambda: self.count("biz_event_stat"), "the first rollup")
             self.assert_calms_down(relay, rows=10_000, pages=250)
 
-    def test_the_check_of_the_clock_does_not_reread_events_of_one_due_time(self):
+    def test_detecting_a_clock_change_does_not_repeatedly_read_events_that_share_one_due_time(self):
         self.create()
         empty = self.make_pass("--upkeep-every never")
         self.add(10_000, status=0)
         self.database.settle()
         self.assertLess(self.make_pass("--upkeep-every never") - empty, 15 * self.database.size(10_000))
 
-    def test_scans_for_subscriptions_slow_down_and_still_find_everything(self):
+    def test_scans_for_subscription_events_become_rarer_when_idle_and_still_find_late_rows(self):
         self.create_paused()
         self.add(6000, status=0)
         self.waybill("subscriptions add billing --to stdout:")

@@ -68,13 +68,13 @@ class Retention(unittest.TestCase):
             kind, "CREATE TRIGGER keep BEFORE DELETE ON biz_outbox_event FOR EACH ROW "
                   "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'kept for audit'"))
 
-    def test_old_events_that_nobody_purges_are_a_warning(self):
+    def test_check_warns_about_events_older_than_purge_after_until_they_are_purged(self):
         self.finish_long_ago(3)
         self.assert_warns("purge-after is 7d, but at least 3 events finished over 8d18h ago")
         self.maintain()
         self.assertEqual(self.verdict()[0], 0)
 
-    def test_the_warning_names_the_error_of_a_purge_until_that_is_mended(self):
+    def test_check_shows_the_error_of_a_failing_purge_until_a_purge_succeeds(self):
         self.put("S", 150, next_retry_time="2100-01-01T00:00:00Z")  # These fill the table's front.
         self.finish_long_ago(3)
         self.refuse_deletion()
@@ -92,7 +92,7 @@ class Retention(unittest.TestCase):
         self.maintain("--purge-after", "30d")
         self.assert_warns("purge-after is 30d", "kept for audit")
 
-    def test_a_column_that_the_archive_lacks_is_named(self):
+    def test_check_names_a_column_missing_from_the_archive_until_init_adds_it(self):
         self.do("rules", "archive-after=1d", "purge-after=never")
         self.finish_long_ago(3)
         sql(self.url, "ALTER TABLE biz_outbox_event ADD tenant int DEFAULT 7")
@@ -121,7 +121,7 @@ class Retention(unittest.TestCase):
         self.assertRegex(self.maintain(), "maintenance: rollup.*biz_event_stat")
         self.assertEqual(self.count_rows(), 0)
 
-    def test_a_type_that_is_longer_than_the_column_of_the_counts_is_purged_and_counted(self):
+    def test_an_event_type_too_long_for_the_daily_counts_table_is_still_purged_and_counted(self):
         if kind == "postgres":
             sql(self.url, 'ALTER TABLE biz_outbox_event ALTER event_type TYPE varchar(255) COLLATE "C"')
         else:
@@ -138,7 +138,7 @@ class Retention(unittest.TestCase):
         self.assertRegex(days, rf"2020-01-01 +{LONG_TYPE[:47]}\S+ +1 +0 +1 ")
         self.assertEqual(self.count_days(), 4)
 
-    def test_a_day_keeps_its_count_when_the_user_deletes_events_and_sends_one_again(self):
+    def test_the_daily_count_is_unchanged_when_events_are_deleted_by_hand_and_one_is_sent_again(self):
         self.do("rules", "purge-after=never")
         self.finish_long_ago(6000)  # So many are counted by blocks.
         self.maintain()
@@ -158,5 +158,5 @@ if __name__ == "__main__":
     with ExitStack() as stack:
         server = None if kind == "sqlite" else Server.of(stack, kind, *NO_SYNC_OPTIONS[kind]).start()
         if not server:  # SQLite can't widen a column.
-            del Retention.test_a_type_that_is_longer_than_the_column_of_the_counts_is_purged_and_counted
+            del Retention.test_an_event_type_too_long_for_the_daily_counts_table_is_still_purged_and_counted
         unittest.main()

@@ -45,26 +45,26 @@ def setUpModule():
 
 
 class Migration(unittest.TestCase):
-    def test_init_finds_nothing_to_add(self):
+    def test_init_finds_nothing_to_change_after_the_django_migration(self):
         for alias in KINDS:
             self.assertEqual(json.loads(stores.waybill("init", URLS[alias], "--dry-run", "--json"))["changes"], [])
 
-    def test_only_new_tables_get_the_preset(self):
+    def test_only_tables_that_the_migration_creates_get_the_production_preset(self):
         for alias in KINDS:
             self.assertEqual("preset production" in stores.waybill("rules", URLS[alias]), alias != "mariadb", alias)
 
-    def test_a_router_keeps_the_tables_out(self):
+    def test_a_router_that_forbids_migrations_keeps_waybills_tables_out_of_that_database(self):
         with transaction.atomic("reports"):
             self.assertRaises(waybill.NoTablesError, outbox.append, connections["reports"], event())
 
-    def test_an_interrupted_migration_goes_on_after_init(self):
+    def test_an_interrupted_migration_asks_for_waybill_init_and_succeeds_after_it(self):
         stores.run_sql(URLS["partial"], ";".join(waybill.schema_statements("mariadb")[:4]))
         with self.assertRaisesRegex(waybill.WaybillError, "run `waybill init`"):
             call_command("migrate", database="partial", verbosity=0)
         stores.waybill("init", URLS["partial"])
         call_command("migrate", database="partial", verbosity=0)
 
-    def test_the_tables_are_there_without_migrations(self):
+    def test_the_tables_are_created_by_run_syncdb_when_migrations_are_disabled(self):
         with django.test.override_settings(MIGRATION_MODULES={"waybill": None}, WAYBILL_PRESET=None):
             for alias in ("bare", "bare", "reports"):
                 call_command("migrate", database=alias, run_syncdb=True, verbosity=0)
@@ -72,7 +72,7 @@ class Migration(unittest.TestCase):
         self.assertNotIn("preset production", stores.waybill("rules", URLS["bare"]))
         self.assertRaises(waybill.NoTablesError, waybill.testing.events, connections["reports"])
 
-    def test_going_back_and_flushing_by_hand_keep_the_events(self):
+    def test_going_back_to_migration_zero_and_running_flush_delete_no_events(self):
         new = event()
         with transaction.atomic():
             outbox.append(connections["default"], new)
@@ -88,7 +88,7 @@ class Check(unittest.TestCase):
         with mock.patch.dict(connections["default"].settings_dict, OPTIONS=options):
             return [one.id for one in checks.run_checks(tags=["waybill"])]
 
-    def test_the_settings_of_sqlite(self):
+    def test_the_system_check_warns_about_each_unsafe_sqlite_option(self):
         self.assertEqual(self.warnings(connections["default"].settings_dict["OPTIONS"]), [])
         self.assertEqual(self.warnings({"timeout": 0}), [f"waybill.W00{number}" for number in (1, 2, 3, 4)])
         own = {"transaction_mode": "immediate", "init_command": "pragma synchronous=2;PRAGMA wal_autocheckpoint=1000"}
@@ -98,7 +98,7 @@ class Check(unittest.TestCase):
 class Transactions(django.test.TransactionTestCase):
     databases = set(KINDS)
 
-    def test_atomic_blocks(self):
+    def test_atomic_is_required_for_append_and_a_rolled_back_inner_block_drops_its_event(self):
         for alias in KINDS:
             with self.subTest(alias):
                 db, kept = connections[alias], event()
@@ -110,7 +110,7 @@ class Transactions(django.test.TransactionTestCase):
                     self.assertEqual([outbox.append(db, kept).status for _ in range(2)], ["inserted", "duplicate"])
                 self.assertEqual([one.no for one in waybill.testing.events(db)], [kept.no])
 
-    def test_a_hook_after_the_commit_and_another_databases_transaction_are_refused(self):
+    def test_a_call_in_an_on_commit_hook_or_in_another_databases_transaction_raises_no_transaction_error(self):
         for alias in KINDS:
             db, other = connections[alias], connections["postgres" if alias == "default" else "default"]
             with self.subTest(alias), self.assertRaises(waybill.NoTransactionError), transaction.atomic(alias):
@@ -142,7 +142,7 @@ class Draining:
         with transaction.atomic(db.alias):
             outbox.append(db, waybill.Event(no, ("ORDER", order), "T", {"name": "订单"}, **options))
 
-    def test_a_drain_handles_what_is_due_and_what_follows_from_it(self) -> None:
+    def test_a_drain_handles_due_events_and_the_events_that_their_handlers_append(self) -> None:
         def bill(event, db):
             if event.no != "after-paid":
                 self.append(db, f"after-{event.no}")
@@ -177,13 +177,13 @@ class DrainingInATransaction(Draining, django.test.TestCase):
 
 
 class DrainingAfterCommits(Draining, django.test.TransactionTestCase):
-    test_the_next_test_can_too = Draining.test_a_drain_handles_what_is_due_and_what_follows_from_it
+    test_the_next_test_can_too = Draining.test_a_drain_handles_due_events_and_the_events_that_their_handlers_append
 
 
 class Handlers(django.test.TransactionTestCase):
     databases = set(KINDS)
 
-    def test_a_transaction_that_is_marked_for_rollback_is_no_success(self) -> None:
+    def test_a_transaction_that_the_handler_marks_for_rollback_makes_the_event_fail(self) -> None:
         for alias in KINDS:
             url, handlers = URLS[alias], waybill.Handlers(connections[alias], **handling.settings())
             handlers.on("T", inbox="billing")(lambda event, db: db.set_rollback(event.no == "E2"))

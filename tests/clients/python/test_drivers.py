@@ -156,13 +156,13 @@ class Tables(unittest.TestCase):
         self.assertEqual(client.append(event()).status, "inserted")
         self.assertRaises(psycopg.errors.UniqueViolation, client.append_all, [event(), event()])
 
-    def test_the_event_that_the_server_refuses_is_named(self):
+    def test_append_all_names_the_event_whose_json_mariadb_refuses(self):
         client = self.client("mariadb")
         for text in ("[" * 32 + "]" * 32, r'"\ud83d"'):
             events = [event([[1]]), event(waybill.RawJSON(text)), event()]
             self.assertRaisesRegex(waybill.InvalidEventError, events[1].no, client.append_all, events)
 
-    def test_the_first_number_that_mysql_rounds_is_logged(self):
+    def test_only_the_first_event_with_a_json_number_that_mysql_rounds_is_logged(self):
         kept = event(waybill.RawJSON('[18446744073709551615,0.30000000000000004,1.500000000000000000,'
                                      '"1.123456789012345678"]'))
         for text in ("12345678901234567.89", "[18446744073709551616]", '{"a":-1.123456789012345678e-3}'):
@@ -210,7 +210,7 @@ class Races(unittest.TestCase):
             self.assertEqual(len(second.stored(new)), 1)
             return result.status
 
-    def test_two_transactions_race_for_one_number(self):
+    def test_concurrent_appends_of_one_event_number_give_inserted_duplicate_or_conflict(self):
         for kind in servers().keys() - {"sqlite"}:
             for isolation in ("READ COMMITTED", "REPEATABLE READ"):
                 with self.subTest(kind=kind, isolation=isolation):

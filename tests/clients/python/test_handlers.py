@@ -117,7 +117,7 @@ class Threads(WithStore):
         copy = HandlerEvent(**dataclasses.asdict(seen[0]))
         self.assertEqual((copy.attributes["id"], copy.attempt, copy.cancellation.is_set()), ("E1", 1, False))
 
-    def test_a_handler_may_stop_and_the_service_may_start_again(self) -> None:
+    def test_a_handler_may_call_stop_and_the_handlers_can_then_be_started_again(self) -> None:
         handlers = self.handlers(lambda _: handlers.stop(), stop_timeout=timedelta(days=1))
         for number in ("E1", "E2"):
             with handlers:
@@ -129,7 +129,7 @@ class Threads(WithStore):
         self.assertEqual((outcomes(self.url), handlers.status().state), ([SUCCEEDED] * 2, "critical"))
         self.assertTrue(eventually(lambda: not any("waybill" in thread.name for thread in threading.enumerate())))
 
-    def test_a_drain_through_a_session_leaves_nothing_after_the_rollback(self) -> None:
+    def test_a_drain_in_a_sqlalchemy_session_leaves_no_rows_after_the_session_is_rolled_back(self) -> None:
         for kind in ("sqlite", "postgres"):
             url = new_store(self, kind)
             engine = alchemy_engine(url)
@@ -155,7 +155,7 @@ class Threads(WithStore):
             self.assertEqual(handlers.status(BRIEF).state, "unknown")
         self.assertTrue(eventually(self.relay_is_gone))
 
-    def test_a_stop_ends_a_start_that_hangs(self) -> None:
+    def test_calling_stop_makes_a_hanging_start_raise_an_error(self) -> None:
         self.write_program("sleep 1000")
         handlers = self.handlers(plain, stop_timeout=BRIEF)
         with ThreadPoolExecutor() as pool:
@@ -238,7 +238,7 @@ class Processes(WithStore):
         """)
         self.assertEqual(column(self.url, "publish_status"), [SUCCEEDED])
 
-    def test_at_exit_a_handler_can_still_use_a_pool(self) -> None:
+    def test_a_handler_can_still_use_a_thread_pool_while_the_interpreter_exits(self) -> None:
         add(self.url, "E1")
         self.run_service("""
             begun = queue.Queue()
@@ -265,7 +265,7 @@ class Processes(WithStore):
         """)
         self.assertEqual(column(self.url, "publish_status"), [SUCCEEDED])
 
-    def test_a_closed_event_loop_uses_up_no_attempt(self) -> None:
+    def test_an_event_uses_up_no_attempt_when_the_asyncio_loop_of_its_handler_is_closed(self) -> None:
         self.run_service("""
             handlers = waybill.asyncio.Handlers(url, program=program)
             @handlers.on("T")

@@ -118,7 +118,7 @@ class Inbox(unittest.TestCase):
             self.try_plain(url)
             asyncio.run(self.try_async(url))
 
-    def test_a_refused_commit_is_a_failure(self) -> None:
+    def test_an_event_fails_if_the_commit_of_its_handlers_transaction_is_refused(self) -> None:
         url = new_store(self, "postgres")
         stores.run_sql(url, "CREATE TABLE handled (event_no text UNIQUE DEFERRABLE INITIALLY DEFERRED);"
                             "INSERT INTO handled VALUES ('E1')")

@@ -31,13 +31,13 @@ class Requests(unittest.TestCase):
         for body in (BODY.decode(), {"cents": 5990}):
             self.assertRaisesRegex(TypeError, "bytes", receive, body=body)
 
-    def test_a_refusal_can_be_pickled(self):
+    def test_a_refused_request_error_can_be_pickled(self):
         with self.assertRaises(waybill.RefusedRequestError) as caught:
             receive(body=b"{}")
         copy = pickle.loads(pickle.dumps(caught.exception))
         self.assertEqual((copy.reason, copy.status, str(copy)), ("bad_signature", 401, str(caught.exception)))
 
-    def test_only_a_public_key_needs_cryptography(self):
+    def test_the_cryptography_package_is_needed_only_to_verify_with_a_public_key(self):
         with mock.patch.dict(sys.modules, {"cryptography.exceptions": None}):
             receive()
             self.assertRaisesRegex(ImportError, "cryptography", receive, secrets="whpk_" + "A" * 43)

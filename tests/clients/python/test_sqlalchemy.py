@@ -43,7 +43,7 @@ class Alchemy(unittest.TestCase):
         Base.metadata.create_all(engine)
         return engine
 
-    def test_the_session_is_flushed_first(self):
+    def test_append_flushes_the_sessions_pending_objects_before_it_inserts_the_event(self):
         for kind in servers():
             with self.subTest(kind):
                 engine = self.engine(kind)

@@ -40,7 +40,7 @@ class StoreUrls(unittest.TestCase):
         self.assert_reads(sqlalchemy.make_url(f"sqlite://{absolute}"), absolute[1:])
         self.assert_reads(f"sqlite://{absolute}?busy_timeout=9s", absolute)
 
-    def test_a_new_file_is_created_where_its_folder_is(self) -> None:
+    def test_a_new_sqlite_path_is_relative_or_absolute_depending_on_which_folder_exists(self) -> None:
         Path("only-here").mkdir()
         for path in ("only-here/a.db", f"{self.folder}/b.db"):
             handlers = waybill.Handlers(f"sqlite:///{path.lstrip('/')}", **settings(create_tables=True))
@@ -55,7 +55,7 @@ class StoreUrls(unittest.TestCase):
             for store in (text, sqlalchemy.make_url(text)):
                 self.assertRaisesRegex(waybill.WaybillError, "give the test a file", deliver, store)
 
-    def test_the_password_of_a_url_is_neither_hidden_nor_misread(self) -> None:
+    def test_a_sqlalchemy_url_object_with_special_characters_in_its_password_logs_in(self) -> None:
         url, password = new_store(self, "mariadb"), "a@b/c %41+?#:"
         add(url, "E1")
         parsed = sqlalchemy.make_url(url)

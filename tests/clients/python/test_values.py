@@ -98,13 +98,13 @@ class Values(InMemory):
         stored = self.stored(event(channel="HTTP"), source="shop", channel="MAIL")
         self.assertEqual((stored.source, stored.channel), ("shop", "HTTP"))
 
-    def test_an_event_keeps_its_default_number(self):
+    def test_the_default_event_number_is_a_uuid_7_that_a_copy_of_the_event_keeps(self):
         new = waybill.Event(aggregate=("ORDER", 1), type="ORDER_PAID", data=None)
         self.assertEqual(UUID(self.stored(new).no).version, 7)
         self.assertEqual(waybill.Outbox().append(self.db, dataclasses.replace(new)).status, "duplicate")
         self.assertRaisesRegex(TypeError, "by name", waybill.Event, ("ORDER", 1), "ORDER_PAID", {})
 
-    def test_an_encoder_writes_every_payload_but_raw_json(self):
+    def test_a_custom_encoder_serialises_every_payload_except_raw_json(self):
         class Paid(pydantic.BaseModel):
             model_config = pydantic.ConfigDict(serialize_by_alias=True)
             order_id: int = pydantic.Field(serialization_alias="orderId")
@@ -122,7 +122,7 @@ class Values(InMemory):
             error = self.refused(event({"card": "secret"}), "event_payload", says, encoder=encoder)
         self.assertIsInstance(error.__cause__, ValueError)
 
-    def test_every_table_of_the_schema_is_recognised(self):
+    def test_is_waybill_table_is_true_for_every_table_of_the_schema_and_no_other(self):
         names = [name for name, in self.db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
         self.assertEqual([name for name in [*names, "biz_order"] if not waybill.is_waybill_table(name)],
                          ["sqlite_sequence", "biz_order"])
@@ -134,14 +134,14 @@ class Tracing(InMemory):
         context = trace.SpanContext(int(trace_id, 16), 0x00F067AA0BA902B7, False, trace.TraceFlags(1), state)
         return trace.use_span(trace.NonRecordingSpan(context))
 
-    def test_the_current_span_joins_the_headers(self):
+    def test_the_current_spans_trace_context_is_added_to_the_event_headers(self):
         added = f'"traceparent":"{PARENT}","tracestate":"shop=1"'
         for headers, wanted in ((None, ""), ({}, ""), (RawJSON(' { "a": 1.0 } '), ' "a": 1.0 ,')):
             with self.span():
                 stored = self.stored(event(headers=headers))
             self.assertEqual((stored.raw_headers.strip(), stored.trace_id), ("{" + wanted + added + "}", TRACE))
 
-    def test_nothing_is_added_without_a_span(self):
+    def test_no_trace_context_is_added_without_a_current_span(self):
         stored = self.stored(event())
         self.assertEqual((stored.raw_headers, stored.trace_id), (None, None))
 
@@ -151,7 +151,7 @@ class Tracing(InMemory):
         self.assertEqual((by_header.headers, by_header.trace_id), ({"traceparent": PARENT}, None))
         self.assertEqual((by_id.headers["traceparent"][3:35], by_id.trace_id), ("1" * 32, TRACE))
 
-    def test_a_repetition_under_another_trace_is_a_duplicate(self):
+    def test_appending_an_event_again_under_another_trace_is_a_duplicate_and_not_a_conflict(self):
         new = event()
         with self.span():
             self.stored(new)

@@ -47,7 +47,7 @@ def values_flag(text):
 
 
 class Values(unittest.TestCase):
-    def test_what_would_lose_events_is_refused(self):
+    def test_values_that_are_invalid_or_could_lose_events_are_refused_with_the_reason(self):
         outside = ["/tmp/e.db", "///tmp/e.db", "../e.db", "/var/lib/waybill2/e.db", ":memory:", "${DATA}/e.db"]
         for message, config, values in [
             *(("SQLite store outside", f'store = "sqlite:{path}"\n{LOG}', {}) for path in outside),
@@ -80,7 +80,7 @@ class Values(unittest.TestCase):
             with self.subTest(config=config, **values):
                 self.assertIn(message, helm("template", config=config, status=1, **values).stderr)
 
-    def test_the_volume_and_the_strategy_follow_the_configuration(self):
+    def test_the_persistent_volume_and_the_update_strategy_depend_on_the_stores_and_destinations(self):
         for config, has_volume, strategy in [
             (SERVER + BROKER, False, "RollingUpdate"),
             ('store = "sqlite:///var/lib/waybill/e.db?max_bytes=1GiB"\n' + BROKER, True, "Recreate"),
@@ -94,7 +94,7 @@ class Values(unittest.TestCase):
                 spec = deploy("modes", config=config)
                 self.assertEqual(("claimName" in str(spec), spec["strategy"]["type"]), (has_volume, strategy))
 
-    def test_an_existing_claim_and_account_are_used(self):
+    def test_an_existing_volume_claim_and_service_account_are_used_instead_of_new_ones(self):
         pod = deploy("own", config=SQLITE, persistence={"existingClaim": "mine"}, nodeSelector={"disk": "ssd"},
                      serviceAccount={"create": False, "name": "mine"})["template"]["spec"]
         self.assertEqual(pod["volumes"][-1]["persistentVolumeClaim"], {"claimName": "mine"})
@@ -121,7 +121,7 @@ class Values(unittest.TestCase):
             rendered = helm("template", config=SERVER + setting).stdout
             self.assertIn(f"terminationGracePeriodSeconds: {seconds + 20}\n", rendered)
 
-    def test_only_a_new_configuration_or_identity_replaces_the_pods(self):
+    def test_only_a_changed_configuration_or_service_account_restarts_the_pods_and_scaling_does_not(self):
         role = {"eks.amazonaws.com/role-arn": "arn:aws:iam::111122223333:role/orders"}
         first = deploy("roll", config=SERVER)["template"]
         self.assertEqual(deploy("roll", config=SERVER, replicas=3)["template"], first)
@@ -164,7 +164,7 @@ class Relay(unittest.TestCase):
         insert = "INSERT INTO outboxevent VALUES (gen_random_uuid(), 'order', '1', %s, '{}')"
         return f'[[source]]\nurl = "{url}?table=debezium"\n', lambda kind: sql(url, insert, kind)
 
-    def test_the_manuals_example_delivers_through_a_change_of_its_password(self):
+    def test_the_documented_example_keeps_delivering_after_the_database_password_is_rotated(self):
         postgres.sql("CREATE ROLE with_password", "CREATE ROLE waybill LOGIN PASSWORD 'old' IN ROLE with_password",
                      "CREATE DATABASE shop OWNER waybill")
         shop, secret = changed(postgres.url, database="shop"), {"metadata": {"name": "orders-logins"}}
@@ -211,7 +211,7 @@ class Relay(unittest.TestCase):
         self.assertEqual(self.receiver.requests, [])
         self.await_event(self.start(deploy("kept", config=config + source)), "OrderPaid")
 
-    def test_a_relay_without_a_disk_is_ready_beside_the_old_one_and_takes_over(self):
+    def test_a_second_pod_with_a_memory_store_becomes_ready_beside_the_old_pod_and_takes_over(self):
         source, write = self.new_log("through")
         config = f'{MEMORY}to = "{self.receiver.url}"\n{source}'
         old = self.start(deploy("through", config=config))

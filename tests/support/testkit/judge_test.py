@@ -72,7 +72,7 @@ class Deliveries(unittest.TestCase):
 
 
 class Leases(unittest.TestCase):
-    def test_a_lease_that_ran_out_during_a_failure_explains_a_repetition(self):
+    def test_a_duplicate_is_excused_by_a_lease_that_expired_during_an_injected_failure(self):
         audit = audit_of(event(0), event(0, 109, 2, "node2"), expiries={0: [108]})
         self.assertEqual((audit.faults, audit.explained), ({}, {(KILL, "node1"): 1}))
 
@@ -83,10 +83,10 @@ class Leases(unittest.TestCase):
         self.assertEqual(audit_of(event(0, 121), event(0, 131, 2), expiries={0: [130]}).faults, unexplained)
         self.assertEqual(audit_of(event(0), event(0, relay="node2")).faults, {"delivered twice under one claim": [0]})
 
-    def test_an_attempt_counted_outside_any_failure_is_reported(self):
+    def test_a_lease_expiry_outside_any_injected_failure_is_reported(self):
         self.assertEqual(audit_of(event(0), expiries={0: [50]}).faults, {"charged an attempt while all was well": [0]})
 
-    def test_a_lease_that_outlived_a_failure_may_be_taken_back_late_but_only_once(self):
+    def test_a_lease_held_during_an_injected_failure_excuses_one_late_expiry_but_not_two(self):
         strikes = [Strike("kill", "node1", 100, 120, frozenset({0, 1}))]
         audit = LeaseAudit(Judge(), strikes, {0: [500], 1: [125, 500], 2: [500]}, lease=8)
         self.assertEqual(audit.faults, {"charged an attempt while all was well": [1, 2]})
