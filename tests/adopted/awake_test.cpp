@@ -59,7 +59,7 @@ class Awake : public InShops {
   ShopCommand command;
 };
 
-TEST_CASE_METHOD(Awake, "an aggregate that alternates between routes is delivered beside a backlog of others") {
+TEST_CASE_METHOD(Awake, "an ordered aggregate that alternates between two routes is delivered despite a backlog") {
   put_alternating();
   Words words{"relay", "--order", "aggregate", "--to", "even=stdout:", "--to", "odd=stdout:", "--poll", "100ms"};
   SECTION("by a drain") {
@@ -84,7 +84,7 @@ TEST_CASE_METHOD(Awake, "idle workers find a new row with a smaller key, even if
   }
 }
 
-TEST_CASE_METHOD(Awake, "a drain takes the row with a smaller key that came during its last delivery") {
+TEST_CASE_METHOD(Awake, "a drain also delivers a row with a smaller key that is inserted during its last delivery") {
   const std::string table = GENERATE("biz_message_event", "outbox");
   adopt(table);
   insert(table, 100);

@@ -160,7 +160,7 @@ TEST_CASE_METHOD(LaxTable, "adopted: a malformed row blocks its own aggregate, b
   CHECK(told_by_doctor(*store).empty());
 }
 
-TEST_CASE_METHOD(LaxTable, "adopted: UUIDs kept as bytes are text, in the key too") {
+TEST_CASE_METHOD(LaxTable, "adopted: a BINARY(16) UUID key is shown as text, and works for find, retry and purge") {
   create("BINARY(16)");
   const bool is_number = GENERATE(true, false);
   model.columns.erase("aggregate_id");

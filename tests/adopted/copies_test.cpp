@@ -68,7 +68,7 @@ TEST_CASE_METHOD(FirstCopies,
   CHECK(deliver_all(*shop->adopt(model)) == Numbers{"note:old", "note:meanwhile"});
 }
 
-TEST_CASE_METHOD(FirstCopies, "the rows that init finds come in the order of the order column, and then of the key") {
+TEST_CASE_METHOD(FirstCopies, "rows from before init are delivered sorted by the mapped order column, then by key") {
   write("a", 2);
   write("c", 1);
   write("b", 1);

@@ -157,7 +157,7 @@ TEST_CASE_METHOD(Tasks, "without a route, a subscription gets a row that reuses 
   CHECK(taken[0] != taken[1]);
 }
 
-TEST_CASE_METHOD(Tasks, "a cancelled event stays cancelled when more columns are mapped") {
+TEST_CASE_METHOD(Tasks, "a cancelled event stays cancelled when init adds a column to the table's mapping") {
   adopt(false);
   write(1, 10);
   REQUIRE(store->cancel({}, "not wanted", 10) == 1);

@@ -161,7 +161,7 @@ TEST_CASE_METHOD(Migrations, "after a swap by RENAME both tables take rows, and 
   CHECK(delivered() == Rows{"a 1 {}"});
 }
 
-TEST_CASE_METHOD(Migrations, "a table that is renamed keeps its state, and another table does not inherit the copies") {
+TEST_CASE_METHOD(Migrations, "a renamed table keeps its delivery state, and init refuses it to any other table") {
   adopt();
   write("a");
   REQUIRE(delivered().size() == 1);

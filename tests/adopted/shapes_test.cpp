@@ -19,7 +19,7 @@ TableModel model_of(const std::string& table, std::map<std::string, std::string>
 
 const StatusValues kNewAndSent{{"NEW"}, {}, {}, {"SENT"}, {}, {}, true};
 
-TEST_CASE_METHOD(InShops, "a time as the status: NULL is pending, and a success sets it") {
+TEST_CASE_METHOD(InShops, "a timestamp column works as the status: NULL means pending, and a delivery sets it") {
   shop->run("CREATE TABLE pub (id INTEGER PRIMARY KEY, body TEXT, word VARCHAR(9), done DATETIME NULL)");
   shop->run("CREATE INDEX pub_done ON pub (done)");
   shop->run(
@@ -43,7 +43,7 @@ TEST_CASE_METHOD(InShops, "a time as the status: NULL is pending, and a success 
     if (finding.name == "claim-index" || finding.name == "rows") CHECK(finding.level == Finding::Level::ok);
 }
 
-TEST_CASE_METHOD(InShops, "a boolean as the status, and names that need quotes in any letter case") {
+TEST_CASE_METHOD(InShops, "a table with a boolean status and quoted names in any letter case is delivered") {
   shop->run("CREATE TABLE `Shop.Out Box` (`key` INTEGER PRIMARY KEY, `the body` TEXT, `is-sent` BOOLEAN DEFAULT 0)",
             "CREATE TABLE `Shop.Out Box` (`key` INTEGER PRIMARY KEY, `the body` TEXT, `is-sent` BIT(1) DEFAULT 0)");
   shop->run("INSERT INTO `Shop.Out Box` (`key`, `the body`) VALUES (7, '{}')");
@@ -57,7 +57,7 @@ TEST_CASE_METHOD(InShops, "a boolean as the status, and names that need quotes i
   CHECK_THAT(command.ok({"show", "shop.out box:7"}), Contains("succeeded"));
 }
 
-TEST_CASE_METHOD(InShops, "a key of several columns") {
+TEST_CASE_METHOD(InShops, "rows of a table with a composite primary key are delivered, found and purged") {
   shop->run(
       "CREATE TABLE step (flow VARCHAR(9) NOT NULL, seq INT NOT NULL, body TEXT, state VARCHAR(9) DEFAULT 'NEW', "
       "sent DATETIME NULL, PRIMARY KEY (flow, seq))");
@@ -160,7 +160,7 @@ TEST_CASE_METHOD(WithoutStatus,
   CHECK(deliver_all(*mended) == Numbers{"news:b"});
 }
 
-TEST_CASE_METHOD(WithoutStatus, "the trigger heeds the filter, and init renews it for another mapping") {
+TEST_CASE_METHOD(WithoutStatus, "rows outside the mapping's filter are skipped, and a changed mapping needs init") {
   model.filter = "t.kind = 'ours'";
   (void)shop->adopt(model);
   shop->run("INSERT INTO news VALUES ('theirs', '{}', 'theirs')");
@@ -185,7 +185,7 @@ TEST_CASE_METHOD(InAllShops, "in a table without a status, a reused integer key 
   CHECK(store->find("news:1@2").value().event_payload == "2");
 }
 
-TEST_CASE_METHOD(WithoutStatus, "a restore brings back the rows and their copies, each once") {
+TEST_CASE_METHOD(WithoutStatus, "a restore delivers the backup's pending rows once, and discards newer rows") {
   ShopCommand command(*shop);
   command.configure(model);
   (void)command.ok({"init"});
@@ -198,7 +198,7 @@ TEST_CASE_METHOD(WithoutStatus, "a restore brings back the rows and their copies
   CHECK(deliver_all(*shop->open(model)) == Numbers{"news:a"});
 }
 
-TEST_CASE_METHOD(WithoutStatus, "a restore brings back the state of the table's other filter too") {
+TEST_CASE_METHOD(WithoutStatus, "a restore also rolls back the state of a second mapping with another filter") {
   TableModel theirs = model;
   model.filter = "t.kind = 'ours'";
   theirs.filter = "t.kind = 'theirs'";
@@ -249,7 +249,7 @@ TEST_CASE_METHOD(InShops, "after a restore, a new row does not get an event numb
   CHECK_THAT(command.ok({"show", "--json", "outbox:1"}, table), Contains(R"("outbox:1")"));
 }
 
-TEST_CASE_METHOD(InShops, "after a restore, the newest row of the backup keeps its number") {
+TEST_CASE_METHOD(InShops, "after a restore, the newest row of the backup is delivered with its original event number") {
   create_local_message_table(*shop);
   const ShopCommand command(*shop);
   const std::string table = "table=outbox";

@@ -86,7 +86,7 @@ using PlainWriter = WithPlainWriter<InShops, true>;
 using PlainWriterOfOutbox = WithPlainWriter<InShops, false>;
 using PlainWriterOnServers = WithPlainWriter<OnServers, true>;
 
-TEST_CASE_METHOD(PlainWriter, "a subscription gets an event with a lower id, whether or not a route has delivered it") {
+TEST_CASE_METHOD(PlainWriter, "a subscription gets a new event with a lower id, even if a route delivered it first") {
   write(kSnowflake, "old");
   subscribe("one");
   REQUIRE(arrivals().empty());
@@ -98,7 +98,7 @@ TEST_CASE_METHOD(PlainWriter, "a subscription gets an event with a lower id, whe
   CHECK(arrivals().empty());
 }
 
-TEST_CASE_METHOD(PlainWriter, "a subscription gets a row that another program has finished") {
+TEST_CASE_METHOD(PlainWriter, "a subscription gets a new row that another program has already marked as succeeded") {
   write(kSnowflake, "old");
   subscribe("one");
   REQUIRE(arrivals().empty());
@@ -120,7 +120,7 @@ TEST_CASE_METHOD(PlainWriter,
   CHECK(arrivals() == Numbers{"a1", "a2", "a3"});
 }
 
-TEST_CASE_METHOD(PlainWriterOfOutbox, "a lower id is found among many pending events, delayed ones too") {
+TEST_CASE_METHOD(PlainWriterOfOutbox, "a subscription finds a new id in a gap among thousands of pending events") {
   subscribe("one");
   write_many(kSnowflake, 3500);
   const std::string one_time = shop->is_sqlite() ? "1000000" : "'1971-01-01'";
@@ -246,7 +246,7 @@ TEST_CASE_METHOD(PlainWriterOfOutbox,
 }
 
 // The test plays a replay that has the subscriptions' lock and commits only after the purge has found the event.
-TEST_CASE_METHOD(PlainWriterOfOutbox, "a purge leaves an event alone that a replay queues at the same moment") {
+TEST_CASE_METHOD(PlainWriterOfOutbox, "a purge keeps an event that a concurrent replay queues for a subscription") {
   subscribe("one");
   write(1, "a1");
   REQUIRE(deliver_all(*store).size() == 1);

@@ -145,7 +145,7 @@ TEST_CASE_METHOD(Parcels, "with text keys and no route, a subscription gets the 
   CHECK(subscribers["one"].taken == Numbers{"parcel:a"});
 }
 
-TEST_CASE_METHOD(Parcels, "with text keys, the backlog is as old as its oldest row before any relay has seen it") {
+TEST_CASE_METHOD(Parcels, "with text keys, the backlog's age is that of the oldest row even before a relay has run") {
   adopt("VARCHAR(9)");
   write("a", "Ada", "NEW", "2020-01-02 00:00:00");
   write("b", "Ada", "NEW", "2020-01-01 00:00:00");
@@ -254,7 +254,7 @@ TEST_CASE_METHOD(Parcels, "two filters on one table have separate attempts, meta
   CHECK(widened->care()->writer_findings().empty());
 }
 
-TEST_CASE_METHOD(InAllShops, "the job queue keeps max_events") {
+TEST_CASE_METHOD(InAllShops, "the job table biz_message_event enforces max_events by rejecting or dropping jobs") {
   if (!shop->is_sqlite()) return;
   const auto job = [](const std::string& number) {
     NewEvent event = make_event(number);

@@ -46,7 +46,7 @@ TEST_CASE("a healthy file that uses the application's own SQL functions is not r
   CHECK(file.is_sound_for_application());
 }
 
-TEST_CASE("a salvage of Waybill's pages carries the application's tables over as they are") {
+TEST_CASE("salvaging a damaged outbox page leaves the contents of the application's tables unchanged") {
   const std::string script = any_table_with_own_functions();
   INFO(script);
   const ApplicationFile file(script);
@@ -172,7 +172,7 @@ TEST_CASE("a file in a newer SQLite format is a schema error, and is left alone"
   CHECK((read_file(file.path()) == bytes));
 }
 
-TEST_CASE("a full-text index is rebuilt only if it has lost rows and names no tokenizer") {
+TEST_CASE("a salvage rebuilds a full-text index only if the index is damaged and uses the default tokenizer") {
   const bool names_tokenizer = GENERATE(false, true);
   const ApplicationFile file(std::string("CREATE TABLE other (a); INSERT INTO other VALUES (1); ") +
                              "CREATE VIRTUAL TABLE t USING fts5 (name" +
@@ -197,7 +197,7 @@ TEST_CASE("a payload that ends with a NUL byte is not mistaken for file damage")
   CHECK_FALSE(file.was_replaced());
 }
 
-TEST_CASE("init keeps the application's auto-vacuum, and refuses a name that is taken") {
+TEST_CASE("init keeps the application's auto_vacuum setting, and refuses a file with a clashing table name") {
   const ApplicationFile file("PRAGMA auto_vacuum = full; CREATE TABLE t (name)");
   CHECK(file.application().execAndGet("PRAGMA auto_vacuum").getInt() == 1);
   const StoreFile taken;
@@ -252,7 +252,7 @@ TEST_CASE("a restore replaces a file only if forced and not in use, and keeps th
   CHECK(rows_of(kept, "SELECT name FROM t") == Numbers{"later"});
 }
 
-TEST_CASE("configure leaves an attached file its journal mode and its checkpoints") {
+TEST_CASE("SqliteOutbox::configure() leaves an attached database's journal mode and checkpoints unchanged") {
   const StoreFile file;
   (void)file.create();
   SQLite::Database database = file.other_program();

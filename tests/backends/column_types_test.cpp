@@ -58,7 +58,7 @@ TEST_CASE_METHOD(OddRows, "a row in progress with a corrupt version or owner is 
   CHECK(deliver_all(*store) == Numbers{"E1"});
 }
 
-TEST_CASE_METHOD(OddRows, "a number as text and as bytes is one event") {
+TEST_CASE_METHOD(OddRows, "an event number stored once as TEXT and once as BLOB is delivered only once") {
   const bool bytes_first = GENERATE(true, false);
   const bool same = GENERATE(true, false);
   const int stage = GENERATE(0, 1, 2);
@@ -77,7 +77,7 @@ TEST_CASE_METHOD(OddRows, "a number as text and as bytes is one event") {
   CHECK(store->cancel(by_number, "", 10) == (same ? 0 : 1));
 }
 
-TEST_CASE_METHOD(OddRows, "an aggregate that is named by bytes keeps its order") {
+TEST_CASE_METHOD(OddRows, "an aggregate stays in order when its type or id is stored as a BLOB in some rows") {
   const auto ways = {"", ", aggregate_id = x'31'", ", aggregate_type = CAST('ORDER' AS BLOB)"};
   add("'E1'", GENERATE_COPY(from_range(ways)));
   add("'E2'", GENERATE_COPY(from_range(ways)));

@@ -6,7 +6,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("the rescan from the first row is put off for a minute at most while new events are all blocked") {
+TEST_CASE("the new-event cursor restarts from the first row after a minute even if all rows are blocked") {
   using backends::NewEventCursor;
   using namespace std::chrono_literals;
   struct AllBlocked final : NewEventCursor::Rows {

@@ -31,7 +31,7 @@ class LimitedFile : public StoreFile {
   std::int64_t stored() { return other_program().execAndGet("SELECT count(*) FROM biz_outbox_event").getInt64(); }
 };
 
-TEST_CASE_METHOD(LimitedFile, "an append that is refused leaves the outbox as it was, and the caller's own rows") {
+TEST_CASE_METHOD(LimitedFile, "an append that a full store refuses keeps the outbox and the caller's writes intact") {
   const std::string limits = GENERATE("max_bytes=2MiB", "max_events=100&on_full=reject");
   fill(limits, 100);
   SQLite::Database database = other_program();
@@ -54,8 +54,7 @@ TEST_CASE_METHOD(LimitedFile, "a batch that fails at its last event leaves none 
   CHECK(stored() == 1);
 }
 
-TEST_CASE_METHOD(LimitedFile,
-                 "an append works while another statement writes, and a refusal then asks for a rollback") {
+TEST_CASE_METHOD(LimitedFile, "append works during an open INSERT RETURNING, but a refusal then demands a rollback") {
   fill("max_events=2&on_full=reject", 1);
   SQLite::Database database = other_program();
   database.exec("BEGIN IMMEDIATE; CREATE TABLE orders (id)");

@@ -209,7 +209,7 @@ TEST_CASE("drop_order: an order that can't work is refused") {
   }
 }
 
-TEST_CASE("drop_order: the index is made once, follows a new order, and has the rows of plain SQL") {
+TEST_CASE("drop_order: the priority index is built once, follows a changed rule, and covers plain SQL changes") {
   StoreFile file;
   append_many(*file.create(), "plain", 2);
   SQLite::Database other = file.other_program();
@@ -245,7 +245,7 @@ TEST_CASE("drop_order: a large low-priority event evicts no high-priority one, a
   CHECK(number_of(other, "PRAGMA page_count") <= pages + 8);
 }
 
-TEST_CASE("drop_order: a high-priority event that only a subscription awaits is dropped first within its priority") {
+TEST_CASE("drop_order: an event that only a subscription still needs is dropped after all lower-priority events") {
   StoreFile file;
   bound(file, "max_bytes=1MiB", "*,alarm");
   const auto store = file.create();
@@ -290,11 +290,11 @@ int work_behind_alarms(int alarms) {
   return hundreds;
 }
 
-TEST_CASE("drop_order: making room does not read the alarms that are kept") {
+TEST_CASE("drop_order: the cost of dropping events does not grow with the number of high-priority events") {
   CHECK(work_behind_alarms(5000) < work_behind_alarms(10) * 3 / 2);
 }
 
-TEST_CASE("max_events: the events are counted again only after somebody else has written") {
+TEST_CASE("max_events: an append recounts the events only after another connection or a trigger has written") {
   StatementTrace trace;
   StoreFile file;
   bound(file, "max_events=3", "");

@@ -207,7 +207,7 @@ TEST_CASE("salvage: a damaged page in a table loses only the rows on that page")
   CHECK(file.log.has({"item", "the id 5"}));
 }
 
-TEST_CASE("salvage: the rows below a lost inner page are found, and those on free pages stay deleted") {
+TEST_CASE("salvage: a table that lost its root page gets its rows back, and deleted rows stay deleted") {
   FormatFile file(512, GENERATE(0, 2));
   file.make_store();
   file.add_items(900);

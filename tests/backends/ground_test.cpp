@@ -34,7 +34,7 @@ TEST_CASE("without shared memory: init is refused with the cause, and nothing ch
   if (is_there) CHECK((read_file(file.path()) == before));
 }
 
-TEST_CASE("without shared memory: a store in a rollback journal stays in it") {
+TEST_CASE("without shared memory: opening a store in journal_mode=DELETE fails and leaves the file unchanged") {
   const StoreFile file;
   (void)file.create();
   file.other_program().exec("PRAGMA journal_mode = DELETE");
@@ -49,7 +49,7 @@ TEST_CASE("without shared memory: the error for a file in WAL mode suggests jour
   CHECK_THAT(without_shared_memory("open", file), Contains("no shared mmap") && Contains("journal_mode=DELETE"));
 }
 
-TEST_CASE("an application's file keeps its journal mode when it is refused") {
+TEST_CASE("an application's file with an incompatible outbox table is refused and left unchanged") {
   const StoreFile file;
   const std::string before = create_applications_file(file, "CREATE TABLE biz_outbox_event (own)");
   const OpenMode mode = GENERATE(OpenMode::create, OpenMode::read_write);
@@ -57,7 +57,7 @@ TEST_CASE("an application's file keeps its journal mode when it is refused") {
   CHECK((read_file(file.path()) == before));
 }
 
-TEST_CASE("an application's file is in WAL mode once it has the tables") {
+TEST_CASE("init switches an application's existing database file to WAL mode") {
   const StoreFile file;
   (void)create_applications_file(file, "CREATE TABLE setting (value)");
   require_works(*file.create(), "E1");
@@ -66,7 +66,7 @@ TEST_CASE("an application's file is in WAL mode once it has the tables") {
 }
 
 // The kernel remounts under open files only after an error, so the test fails the next write itself.
-TEST_CASE("a file system that becomes read-only is an outage, and the store goes on after it") {
+TEST_CASE("a read-only remount causes transient errors, and the store delivers again once it is writable") {
   const StoreFile file;
   FaultVfs disk;
   const auto store = file.create();

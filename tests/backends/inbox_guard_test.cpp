@@ -50,7 +50,7 @@ TEST_CASE_METHOD(OpenInbox, "inbox: removing old entries keeps newer ones with t
   CHECK(rows_of(database, left) == Numbers{"invoice E2", "stock E3"});
 }
 
-TEST_CASE_METHOD(OpenInbox, "inbox: without a clock it keeps the machine's time") {
+TEST_CASE_METHOD(OpenInbox, "inbox: entries are dated by the system clock if no clock is given") {
   SqliteInbox plain(database.getHandle());
   REQUIRE(plain.consume_once("stock", "E1"));
   CHECK(plain.forget(SystemClock{}.now() - 1h, 10) == 0);

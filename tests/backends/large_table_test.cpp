@@ -157,7 +157,7 @@ TEST_CASE_METHOD(LargeTable, "old events that a subscription still needs do not 
   CHECK(store->find("1"));
 }
 
-TEST_CASE_METHOD(LargeTable, "a purge finds events whose times were set back by hand, if the first page has one") {
+TEST_CASE_METHOD(LargeTable, "a purge finds events backdated with SQL if one of them is among the first rows") {
   add_rows();
   CHECK(purge() == 0);
   make_old("id IN (1, 5000)");
@@ -200,8 +200,7 @@ TEST_CASE_METHOD(LargeTable, "a purge that had to read the whole table does not 
   CHECK(rows_of_purge() > 0);
 }
 
-TEST_CASE_METHOD(LargeTable,
-                 "events overdue for a purge are noticed among the first rows, and wherever a purge has scanned") {
+TEST_CASE_METHOD(LargeTable, "an event counts as overdue for a purge once scanned, or if among the first rows") {
   add_rows();
   const int id = GENERATE(1, 5001);
   make_old("id = " + std::to_string(id), -1h);
@@ -211,7 +210,7 @@ TEST_CASE_METHOD(LargeTable,
   CHECK(overdue(Removal::purge) == 1);
 }
 
-TEST_CASE_METHOD(LargeTable, "an old event in the archive is overdue for a purge, and not for archiving") {
+TEST_CASE_METHOD(LargeTable, "an old archived event counts as overdue for purging, but not as overdue for archiving") {
   add_rows(1);
   make_old("true");
   REQUIRE(store->archive(limit(), 1) == 1);

@@ -35,7 +35,7 @@ TEST_CASE_METHOD(Linked, "max_bytes bounds the WAL of a file behind a link") {
   CHECK(has_only_links());
 }
 
-TEST_CASE_METHOD(Linked, "quarantine sets the file behind a link aside, and leaves the link") {
+TEST_CASE_METHOD(Linked, "quarantining a damaged store behind a symlink moves the target and keeps the symlink") {
   append_many(*link.create(), "E", 200);
   damage_rows(real.path());
   link.options.quarantine = true;

@@ -7,7 +7,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("writers that take turns keep a small page cache, and one that is alone again gets a large one") {
+TEST_CASE("a connection's page cache stays small while another connection writes, and grows afterwards") {
   constexpr sqlite3_int64 kBetweenTheSizes = 10 << 20;
   const StoreFile file;
   const std::unique_ptr<IEventRepository> one = file.create();

@@ -78,7 +78,7 @@ bool sqlite_finds_bad_pages(const ApplicationFile& file) try {
   return true;
 }
 
-TEST_CASE("a changed byte that SQLite calls a bad page is found", "[slow]") {
+TEST_CASE("doctor detects every flipped bit that SQLite's own check reports as a bad page", "[slow]") {
   Chance chance("changed bytes");
   ApplicationFile file(script_of_random_tables(chance));
   file.options.salvage = false;
@@ -153,7 +153,7 @@ void salvage_once_more(const SharedFile& file) {
   (void)file.create();
 }
 
-TEST_CASE("only the last three copies of salvages are kept, and no other file is deleted") {
+TEST_CASE("repeated salvages keep only the last three copies of the damaged file, and delete no other file") {
   const SharedFile file(SharedFile::Layout::standard, 600);
   write_file(file.kept(1), "set aside by a quarantine");
   salvage_once_more(file);
@@ -162,7 +162,7 @@ TEST_CASE("only the last three copies of salvages are kept, and no other file is
   for (int number = 1; number <= 7; ++number) CHECK(fs::exists(file.kept(number)) == (number != 3 && number != 4));
 }
 
-TEST_CASE("old copies make room for a salvage, but only if that is enough") {
+TEST_CASE("a salvage deletes old copies of damaged files only if that frees enough disk space") {
   const auto disk = SmallDisk::make("40m");
   if (disk == nullptr) return skip("mounting is not allowed here: copies on a small disk were not tested");
   SharedFile file(SharedFile::Layout::standard, 4000);

@@ -114,7 +114,7 @@ TEST_CASE_METHOD(OnFlash, "device: probing a destination that stays down writes 
   }
 }
 
-TEST_CASE("a file of either profile works with the other") {
+TEST_CASE("a file created with profile=device works with profile=standard, and vice versa") {
   const bool device = GENERATE(false, true);
   StoreFile file;
   file.options.profile = device ? SqliteProfile::device : SqliteProfile::standard;

@@ -179,7 +179,7 @@ TEST_CASE("an application that keeps inserting can't use up the disk space reser
   CHECK(is_sound(program));
 }
 
-TEST_CASE("a full store without a reserve makes room from its finished events, and says so") {
+TEST_CASE("on a full disk with no reserved space, a store purges delivered events to go on, and logs that") {
   const auto disk = SmallDisk::make("2m");
   if (disk == nullptr) return skip("mounting is not allowed here");
   StoreFile file(disk->path());

@@ -39,7 +39,7 @@ class Replacing final : public ITransport {
   std::function<void()> meanwhile_;
 };
 
-TEST_CASE("the success of a deleted row does not finish the event that has its id now") {
+TEST_CASE("a deleted event's success is not recorded on a new event that reuses its id") {
   const StoreFile file;
   LockingRow store(file.create());
   append_many(store, "E", 2);

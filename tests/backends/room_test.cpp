@@ -232,7 +232,7 @@ TEST_CASE("room: the file does not outgrow max_bytes for tables that the applica
   CHECK(device.number("PRAGMA page_count") * device.number("PRAGMA page_size") <= 3072 * kKiB);
 }
 
-TEST_CASE("room: a source is not held back by the application's tables") {
+TEST_CASE("room: the application's tables do not reduce the space that a source may fill with events") {
   BoundedDevice device("max_bytes=2MiB");
   REQUIRE(device.add(Way::store, 10, 10));
   device.add_samples(3000 * kKiB);
@@ -241,7 +241,7 @@ TEST_CASE("room: a source is not held back by the application's tables") {
   CHECK(device.store->consuming()->room(5000) == 0);
 }
 
-TEST_CASE("room: the job queue's table follows the same rule") {
+TEST_CASE("room: max_bytes in the job table biz_message_event purges delivered jobs and logs each dropped one") {
   BoundedDevice device("table=biz_message_event&max_bytes=2MiB&on_full=drop_oldest");
   for (int round = 0; round < 40; ++round) {
     device.add_samples(100 * kKiB);

@@ -26,7 +26,7 @@ std::vector<NewEvent> alarm_and_readings(int readings) {
 
 }  // namespace
 
-TEST_CASE_METHOD(RuledFile, "the limits of init hold for a store and an outbox that name none") {
+TEST_CASE_METHOD(RuledFile, "limits stored by init apply to a store or SqliteOutbox opened without options") {
   const std::string preset = GENERATE("", "preset=device&");
   const bool by_outbox = GENERATE(false, true);
   init_with(preset + "max_events=5&on_full=drop_oldest&drop_order=*,alarm.*");
@@ -97,7 +97,7 @@ TEST_CASE_METHOD(RuledFile, "an unknown time zone is refused as a rule") {
   CHECK(read_rules(*open()).all().empty());
 }
 
-TEST_CASE_METHOD(RuledFile, "a device's file is salvaged, and keeps its rules, whichever page is lost") {
+TEST_CASE_METHOD(RuledFile, "with preset=device, events and rules survive a lost header or metadata page") {
   const bool loses_header = GENERATE(false, true);
   const StoreRules rules = init_with("preset=device&max_events=500");
   CHECK(open_with("")->store_traits().spares_flash);

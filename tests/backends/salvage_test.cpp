@@ -37,7 +37,7 @@ std::string dump_of(SQLite::Database& database, const std::vector<std::string>& 
   return dump;
 }
 
-TEST_CASE("salvage: the log, stats, doctor and a table name the events of a bad page") {
+TEST_CASE("salvage: the log, stats, doctor and waybill_salvage_loss list the events lost with a damaged page") {
   const SharedFile file(Layout::device, kAppended);
   const std::set<std::int64_t> before = file.ids();
   const std::int64_t lost = spoil_events(file);
@@ -132,7 +132,7 @@ TEST_CASE("salvage: an event whose last page is zeros is lost, and not delivered
   CHECK_THAT(file.report(), Contains("1 event is lost"));
 }
 
-TEST_CASE("salvage: tables of every kind come through as they were") {
+TEST_CASE("salvage: the application's tables, views, triggers and indexes are preserved in every text encoding") {
   StoreFile file;
   const std::string encoding = GENERATE("UTF-8", "UTF-16le", "UTF-16be");
   const std::vector<std::string> queries{
@@ -242,7 +242,7 @@ TEST_CASE("salvage: commits that are only in the WAL are kept, whatever page of 
   CHECK(number_of(other, "SELECT gain FROM calibration") == 9);
 }
 
-TEST_CASE("salvage: of several processes at once one rebuilds the file, and all work on") {
+TEST_CASE("salvage: when four processes open a damaged file together, one salvages it and all can append") {
   const SharedFile file(Layout::device, kAppended);
   file.fill_page(1);
   std::vector<std::thread> threads;
@@ -295,7 +295,7 @@ TEST_CASE("salvage: a power cut during a salvage loses no further event, and lea
   }
 }
 
-TEST_CASE("salvage: a block that the disk can't read costs its rows, and is good again afterwards") {
+TEST_CASE("salvage: an unreadable disk block loses only its own rows, and the file is healthy afterwards") {
   const SharedFile file(Layout::standard, kAppended);
   const PageUse page = file.page_of("biz_outbox_event", "leaf");
   FaultVfs disk;
@@ -305,7 +305,7 @@ TEST_CASE("salvage: a block that the disk can't read costs its rows, and is good
   CHECK(is_sound(other));
 }
 
-TEST_CASE("salvage: without room it says how much it needs and changes nothing, and that much is enough", "[slow]") {
+TEST_CASE("salvage: on a full disk the file stays unchanged, and the error names enough space to succeed", "[slow]") {
   const auto disk = SmallDisk::make("6m");
   if (disk == nullptr) return skip("mounting is not allowed here: a salvage without room was not tested");
   SharedFile file(GENERATE(Layout::device, Layout::standard), 8000);

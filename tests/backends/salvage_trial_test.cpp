@@ -171,7 +171,7 @@ TEST_CASE("salvage: a store of the standard profile comes back from any damage, 
   try_damages(Layout::standard, 300);
 }
 
-TEST_CASE("salvage: a store of an application's file comes back from any damage, and counts its losses", "[slow]") {
+TEST_CASE("salvage: a store of events in an application's file recovers from any damage, and counts losses", "[slow]") {
   try_damages(Layout::application, 300);
 }
 

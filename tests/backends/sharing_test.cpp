@@ -140,7 +140,7 @@ TEST_CASE("cancel, archive and purge skip a row that another program has changed
   CHECK(store->backlog().pending == 1);
 }
 
-TEST_CASE("the days of a large file are counted without making an index under the lock") {
+TEST_CASE("the daily counts of a large file are correct without creating the index on create_time") {
   StoreFile file;
   const auto store = file.create();
   SQLite::Database program = file.other_program();

@@ -18,7 +18,7 @@ class Replayed : public Contract {
   Replayed() : Contract(outbox_kinds()) { (void)store->published({}); }
 };
 
-TEST_CASE_METHOD(Replayed, "positions rise through any steps of the clock, restarts and purges", "[clock]") {
+TEST_CASE_METHOD(Replayed, "replay positions keep increasing across clock changes, restarts and purges", "[clock]") {
   const auto seed = test_seed();
   CAPTURE(seed);
   std::mt19937_64 random(seed);
@@ -41,7 +41,7 @@ TEST_CASE_METHOD(Replayed, "positions rise through any steps of the clock, resta
   }
 }
 
-TEST_CASE_METHOD(Replayed, "a wait keeps its length while positions are ahead of the clock", "[clock]") {
+TEST_CASE_METHOD(Replayed, "retry waits that are set after the clock went back keep their length", "[clock]") {
   (void)add_in(Status::succeeded, "first");
   clock().advance(-10min);
   (void)add_in(Status::failed, "failed");

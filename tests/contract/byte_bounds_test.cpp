@@ -76,7 +76,7 @@ TEST_CASE_METHOD(ByteBounds, "retries may use a claim's whole byte limit when th
   CHECK(store->claim(within(8000, false)).events.size() == 8);
 }
 
-TEST_CASE_METHOD(ByteBounds, "pages bounded by bytes have every event once", "[bytes]") {
+TEST_CASE_METHOD(ByteBounds, "paging a query with a byte limit returns every event exactly once", "[bytes]") {
   append_sized("E", std::vector<std::size_t>(11, 1000));
   const std::vector<Event> held = claim(6);
   settle_each({held[1], held[4]}, Command::fail);

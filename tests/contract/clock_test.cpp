@@ -96,7 +96,7 @@ TEST_CASE_METHOD(Contract, "after the clock is set back, a retry's wait is corre
   CHECK(get("paused").next_retry_time == now() + 1min);
 }
 
-TEST_CASE_METHOD(Contract, "correcting a wait after the clock is set back does not overwrite a concurrent update",
+TEST_CASE_METHOD(Contract, "correcting a lease's wait after a clock change keeps a concurrent heartbeat or cancel",
                  "[clock]") {
   const Token token = token_of(add_in(Status::in_progress, "E1"));
   if (!database->set_status_by_hand(Status::in_progress)) return;  // in memory a look is one step

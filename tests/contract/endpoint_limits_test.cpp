@@ -107,7 +107,7 @@ TEST_CASE_METHOD(LimitedEndpoints, "a claim's limit on retries does not hold bac
   CHECK(claimed(claim_request()) == Counts{{"sick", 4}, {"well", 3}});
 }
 
-TEST_CASE_METHOD(LimitedEndpoints, "a failure counts the given number of attempts, and never lowers max_retry_count",
+TEST_CASE_METHOD(LimitedEndpoints, "a failure adds the given count to retry_count, and never lowers max_retry_count",
                  "[settle]") {
   append_for("one", 1);
   const auto fail = [&](AttemptCharge charge, std::optional<Timestamp> again) {

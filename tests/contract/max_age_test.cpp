@@ -140,7 +140,7 @@ TEST_CASE_METHOD(AgedRoute,
   CHECK(uplink().taken == Numbers{"fresh", "from-1970"});
 }
 
-TEST_CASE_METHOD(Contract, "a store says whether its times may be local", "[max_age]") {
+TEST_CASE_METHOD(Contract, "may_have_local_times is set only for MySQL, MariaDB and existing tables", "[max_age]") {
   const StoreTraits traits = store->store_traits();
   const bool is_mysql = kind_name().starts_with("mysql") || kind_name().starts_with("mariadb");
   CHECK(traits.may_have_local_times == (traits.has_existing_table || is_mysql));

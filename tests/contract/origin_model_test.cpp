@@ -22,7 +22,7 @@ NewEvent sent_by(int sender, int number) {
   return event;
 }
 
-TEST_CASE("each event of each sender is stored once, in the order in which they came", "[once]") {
+TEST_CASE("events from several senders are stored once per sender and event number, in arrival order", "[once]") {
   check_property("whatever the batches and repetitions", [] {
     const auto store = receive_by_sender(make_memory_repository());
     std::map<std::pair<int, int>, std::int64_t> ids;

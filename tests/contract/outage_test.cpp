@@ -100,7 +100,7 @@ TEST_CASE_METHOD(WithOutage, "a receiver that stays down is paused, probed rarel
   CHECK(payload["resumed_by"].is_null());
 }
 
-TEST_CASE_METHOD(WithOutage, "nothing is paused without the option, or when a delivery came in between") {
+TEST_CASE_METHOD(WithOutage, "no automatic pause happens without pause_after, or if a delivery ends the outage") {
   subscribe(subscription_named("plain"));
   subscribers["plain"].answer = [](const Event&) { return Outcome::unavailable("refused"); };
   begin();

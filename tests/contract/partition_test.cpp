@@ -75,7 +75,7 @@ TEST_CASE_METHOD(Contract, "relays share the partitions evenly, and take over th
   CHECK(shares_after_renewals(1) == std::vector{64});
 }
 
-TEST_CASE_METHOD(Contract, "a lease on partitions that was taken before the clock was set back lasts its length") {
+TEST_CASE_METHOD(Contract, "a partition lease still expires on time after the clock is set back") {
   PartitionLease gone("g", "a", 20s);
   REQUIRE(gone.renew(*store));
   clock().advance(-1h);

@@ -85,7 +85,7 @@ TEST_CASE_METHOD(WithAttempts,
   CHECK(attempts_at("a3") == Numbers{"two delivered "});
 }
 
-TEST_CASE_METHOD(WithAttempts, "a history stays within its pages, and successes push no failure out") {
+TEST_CASE_METHOD(WithAttempts, "a subscription's attempt history is bounded, and successes never evict a failure") {
   subscribe(subscription_named("one"));
   const std::int64_t id = only_id();
   answer_all("one", Outcome::Kind::rejected, "HTTP 400");

@@ -230,7 +230,7 @@ TEST_CASE("in random histories with faults, subscriptions get all their events i
   }
 }
 
-TEST_CASE("a history of subscriptions is the same on every store") {
+TEST_CASE("the same random sequence of subscription operations gives the same results on every store") {
   for (const std::uint64_t seed : {1U, 2U}) {
     const std::string expected = SubscriptionHistory(reference_kind(), seed).play(kActionsOfAHistory);
     REQUIRE(expected.size() > 500);

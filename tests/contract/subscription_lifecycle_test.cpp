@@ -81,7 +81,7 @@ class BesideTheTable : public Subscribed {
   int events_{0};
 };
 
-TEST_CASE_METHOD(BesideTheTable, "a subscription's delivery moves as the table of transitions says") {
+TEST_CASE_METHOD(BesideTheTable, "a delivery's status, attempts and due time follow the event state machine") {
   const auto commands = rc::gen::weightedElement<Command>({{6, Command::fail},
                                                            {3, Command::requeue},
                                                            {3, Command::release},

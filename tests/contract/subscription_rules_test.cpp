@@ -26,7 +26,7 @@ TEST_CASE_METHOD(Subscribed, "a cancelled delayed event blocks its aggregate no 
   CHECK(std::tuple(stats.waiting, stats.cancelled) == std::tuple(1U, 1U));
 }
 
-TEST_CASE_METHOD(Subscribed, "cancelling an event leaves a delivery alone that has begun, and a replay skips it") {
+TEST_CASE_METHOD(Subscribed, "cancelling an event cancels only its untried deliveries, and a replay skips the event") {
   subscribe(subscription_named("begun"));
   subscribe(subscription_named("paused"));
   pause("paused", true);
@@ -44,7 +44,7 @@ TEST_CASE_METHOD(Subscribed, "cancelling an event leaves a delivery alone that h
   CHECK(subscribers["begun"].taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a delivery that no relay has seen is listed and cancelled, with its reason") {
+TEST_CASE_METHOD(Subscribed, "a subscription delivery can be listed and cancelled before any relay has queued it") {
   subscribe(subscription_named("one"));
   subscribe(subscription_named("two"));
   append({"e1"});
@@ -185,7 +185,7 @@ TEST_CASE_METHOD(Subscribed, "max_age of a scheduled event's delivery counts fro
   CHECK(subscriptions().expire() == 1);
 }
 
-TEST_CASE_METHOD(Subscribed, "a batch begins no further event once its subscription is paused, changed or removed") {
+TEST_CASE_METHOD(Subscribed, "pausing, changing or removing a subscription stops its batch after the current event") {
   subscribe(subscription_named("one"));
   append({"e1", "e2", "e3"});
   const std::string change = GENERATE("pause", "change", "remove");

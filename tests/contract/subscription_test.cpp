@@ -63,7 +63,7 @@ TEST_CASE_METHOD(Subscribed, "each subscription gets its matching events once, i
   CHECK(stats_of("all").delivered == 2);
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription begins now, at a time, or with the oldest event", "[large]") {
+TEST_CASE_METHOD(Subscribed, "a subscription can start at new events, a given time, or the oldest event", "[large]") {
   const bool another_was_first = GENERATE(false, true);
   if (another_was_first) subscribe(subscription_named("first"));
   append({"old"});
@@ -148,7 +148,7 @@ TEST_CASE_METHOD(Subscribed, "a dead delivery blocks until it is retried or canc
   CHECK(listed("cancelled", with_status(Status::cancelled)) == Numbers{"a1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "refused deliveries of one aggregate are claimed a few times each, however many they are",
+TEST_CASE_METHOD(Subscribed, "the number of claims grows only linearly when all deliveries of one aggregate fail",
                  "[large]") {
   Subscription one = subscription_named("refusing");
   one.dead_head = DeadHead::skip;
@@ -163,7 +163,7 @@ TEST_CASE_METHOD(Subscribed, "refused deliveries of one aggregate are claimed a 
   CHECK(claimed <= 6 * kEvents);
 }
 
-TEST_CASE_METHOD(Subscribed, "a subscription that is down or paused spends no attempt, and gets all afterwards") {
+TEST_CASE_METHOD(Subscribed, "a down or paused subscription uses up no attempts, and gets all its events afterwards") {
   subscribe(subscription_named("down"));
   subscribe(subscription_named("paused"));
   subscribers["down"].answer = [](const Event&) { return Outcome::unavailable("refused"); };
@@ -413,7 +413,7 @@ TEST_CASE_METHOD(Subscribed, "a subscription with a corrupt definition is paused
   CHECK(subscribers["spoilt"].taken == Numbers{"e1"});
 }
 
-TEST_CASE_METHOD(Subscribed, "a configured subscription is listed without its secret, and served by its relays alone") {
+TEST_CASE_METHOD(Subscribed, "a config file's subscription hides its secret, and is served only with that file") {
   Subscription own = subscription_named("own");
   own.to = "https://user:hunter2@example.com/hook";
   own.secret = "whsec_hunter2";

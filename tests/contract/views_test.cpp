@@ -97,7 +97,7 @@ TEST_CASE_METHOD(Viewing, "the recent attempts are those of all events, the newe
   CHECK(store->recent_attempts(1).size() == 1);
 }
 
-TEST_CASE_METHOD(Viewing, "a scheduled event is sent now, to its route and to its subscriptions") {
+TEST_CASE_METHOD(Viewing, "send makes a scheduled event due immediately, for its route and its subscriptions") {
   REQUIRE(Subscriptions{*store}.add(subscription_named("audit")));
   append_many("reminder", 1, 2, now() + 20h);
   Subscribers subscribers;
@@ -112,7 +112,7 @@ TEST_CASE_METHOD(Viewing, "a scheduled event is sent now, to its route and to it
   CHECK(send("reminder2").refused.at(0).second == "it is in_progress");
 }
 
-TEST_CASE_METHOD(ViewingOutbox, "a finished event goes out again only on request, and the daily counts follow") {
+TEST_CASE_METHOD(ViewingOutbox, "send repeats a finished event only with --again, and the daily counts stay correct") {
   const Status status = GENERATE(Status::succeeded, Status::cancelled);
   add_in(status, "done");
   add_in(status, "other");
@@ -134,8 +134,7 @@ TEST_CASE_METHOD(ViewingOutbox, "a finished event goes out again only on request
   CHECK(daily[Status::cancelled] == (status == Status::succeeded ? 0U : 1U));
 }
 
-TEST_CASE_METHOD(ViewingOutbox,
-                 "send without a status filter takes the scheduled events, or with again the delivered ones") {
+TEST_CASE_METHOD(ViewingOutbox, "send without a filter picks scheduled events, and with --again delivered ones") {
   add_one_of_each();
   CHECK(send_events(*store, {.dry_run = true}).changed == 1);
   CHECK(send_events(*store, {}).changed == 1);

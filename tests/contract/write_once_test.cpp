@@ -256,7 +256,7 @@ TEST_CASE_METHOD(WritingOnce, "write-once: a large blocked aggregate does not ke
   CHECK(deliver_all(*worker, ordered_request()) == Numbers{"free"});
 }
 
-TEST_CASE_METHOD(WritingOnce, "write-once: a replay stops before delivered events whose rows are not updated yet") {
+TEST_CASE_METHOD(WritingOnce, "write-once: a replay does not pass delivered events until their rows are updated") {
   record_two();
   const PublishedRequest request{.owner = "relay-a"};
   CHECK(worker->published(request).in_progress == Position{now(), get("e1").id});
@@ -290,7 +290,7 @@ TEST_CASE_METHOD(WritingOnce,
 
 using SubscribedOnce = WithSubscribers<WritingOnce>;
 
-TEST_CASE_METHOD(SubscribedOnce, "subscriptions get the events that a write-once relay has finished before them") {
+TEST_CASE_METHOD(SubscribedOnce, "a subscription gets events that a write-once relay already delivered to a route") {
   start_busy(100, GENERATE(false, true));
   subscribe(subscription_named("s"));
   append_many("e", 1, 3);
@@ -299,8 +299,7 @@ TEST_CASE_METHOD(SubscribedOnce, "subscriptions get the events that a write-once
   CHECK(subscribers["s"].taken == Numbers{"e1", "e2", "e3"});
 }
 
-TEST_CASE_METHOD(WritingOnce,
-                 "write-once: events of several batches that are recorded together keep their replay positions") {
+TEST_CASE_METHOD(WritingOnce, "write-once: acknowledging several batches together keeps their replay positions") {
   start_busy(100);
   append_many("e", 1, 3);
   std::vector<Event> taken = take(claim_request(1));

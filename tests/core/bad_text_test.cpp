@@ -46,7 +46,7 @@ TEST_CASE("a JSON syntax error is reported with its byte offset") {
   CHECK_FALSE(json_fault("-1e999"));
 }
 
-TEST_CASE("text that is not JSON equals nothing, and has no members or elements") {
+TEST_CASE("invalid JSON compares unequal, yields no fields, and can't be split as an array") {
   for (const std::string& text : {std::string(R"({"a":1)"), std::string("1\0", 2), std::string("{\"a\":1\0}", 8),
                                   std::string("{1]"), std::string()}) {
     CAPTURE(text);
@@ -86,7 +86,7 @@ TEST_CASE("no name is suggested for a text longer than any name") {
   CHECK(nearest_name(std::string(65, 'a'), names).empty());
 }
 
-TEST_CASE("each setting of a delivery policy reads as it was set, and refuses a wrong text") {
+TEST_CASE("DeliveryPolicy::set() stores each valid setting, and keeps it when an invalid value is refused") {
   struct Setting {
     const char* key;
     const char* right;
@@ -111,7 +111,7 @@ TEST_CASE("an attempt has an HTTP status only if its answer begins with HTTP") {
   CHECK_FALSE(DeliveryAttempt{.answer = "exit 127"}.http_status());
 }
 
-TEST_CASE("no condition on a header holds for an event without headers") {
+TEST_CASE("a filter on a header does not match an event without headers") {
   EventContent event;
   event.event_headers = R"({"a":1})";
   const MemberMatch condition = MemberMatch::parse("headers.a=1");
@@ -120,7 +120,7 @@ TEST_CASE("no condition on a header holds for an event without headers") {
   CHECK_FALSE(condition.matches(event));
 }
 
-TEST_CASE("an event that is not due can't be completed") {
+TEST_CASE("the state machine refuses Command::complete for an event that is not due yet") {
   DeliveryState delayed{.next_retry_time = Timestamp{2s},
                         .locked_by = {},
                         .lock_until = {},

@@ -43,12 +43,12 @@ TEST_CASE("any bytes go through both modes of CloudEvents unchanged") {
   });
 }
 
-TEST_CASE("a binary payload is read as MySQL stores it") {
+TEST_CASE("a binary payload is decoded despite MySQL's reordered keys, blanks and line breaks in base64") {
   CHECK(binary_body(R"( { "data_base64": "Zm9v\nYg==", "waybill:datacontenttype": "text\/plain" } )") ==
         BinaryBody{"text/plain", "foob"});
 }
 
-TEST_CASE("a payload with other members is ordinary JSON") {
+TEST_CASE("a payload is binary only if it has exactly the members data_base64 and waybill:datacontenttype") {
   for (const char* payload : {R"({"data_base64":"Zg=="})", R"({"data_base64":"Zg==","datacontenttype":"a/b"})",
                               R"({"waybill:datacontenttype":"a/b","data_base64":"Zg==","n":1})", "{", ""}) {
     CHECK_FALSE(binary_body(payload));
@@ -56,7 +56,7 @@ TEST_CASE("a payload with other members is ordinary JSON") {
   }
 }
 
-TEST_CASE("a faulty binary payload is refused on the way in and on the way out") {
+TEST_CASE("a malformed binary payload fails both validation and conversion to a CloudEvent") {
   for (const std::string members :
        {R"("a/b","data_base64":"*")", R"("a/b","data_base64":1)", R"("a/b\r\nX: y","data_base64":"")",
         R"(null,"data_base64":"")", R"("application/cloudevents+json","data_base64":"")"}) {

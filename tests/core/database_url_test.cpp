@@ -8,7 +8,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("a driver's URL becomes Waybill's, and asks for no less of TLS") {
+TEST_CASE("JDBC and ORM database URLs are converted to Waybill's form without weakening TLS") {
   const std::vector<std::pair<std::string, std::string>> forms{
       {"postgres://app@/shop?host=/run/postgresql&password=p%40", "postgres://app:p%40@/shop?host=/run/postgresql"},
       {"postgresql://:5433/shop?client_encoding=LATIN1", "postgresql://:5433/shop"},
@@ -73,7 +73,7 @@ TEST_CASE("a driver's security option is translated or kept in the URL, but neve
     CHECK(Url::parse("jdbc:" + url).to_string() == url);
 }
 
-TEST_CASE("Go's address of MySQL becomes a URL") {
+TEST_CASE("a Go MySQL driver DSN is converted to a mysql:// URL") {
   check_store_urls({{"App:p@/#%?:)@tcp(db:1)/shop?parseTime=true&timeout=90ms&tls=true",
                      "mysql://App:p%40%2F%23%25%3F:)@db:1/shop?tls=verify"},
                     {"app@unix(/run/m.sock)/shop?time_zone=%27UTC%27", "mysql://app@/shop?socket=/run/m.sock"},
@@ -103,7 +103,7 @@ TEST_CASE("a URL that is not clearly a driver's, or can't be translated, is left
     CHECK(Url::parse(text).to_string() == text);
 }
 
-TEST_CASE("a connection string is refused without its password") {
+TEST_CASE("a KEY=VALUE connection string is refused, and the error does not reveal its password") {
   for (const std::string text :
        {"host=db user=app password=Qa dbname=shop", "host = ::1 password = 'a Q\\' Z'", "password=a:Q@Z host=db",
         "Host=db;Username=app;Password=\"a;Q&Z\";Database=shop", "Server=tcp:db,3306;Uid=app;PWD=a?Q#Z",

@@ -57,7 +57,7 @@ TEST_CASE("an error from one endpoint counts as a sign that the destination as a
   CHECK(gate.tally().successes == 1);
 }
 
-TEST_CASE("a failed event delays the next send only by the probe interval, and not after a manual try") {
+TEST_CASE("after a failure the next send waits only for the probe interval, and try_now ends that wait") {
   Gate gate;
   pass_through(gate, Outcome::retry("no"));
   CHECK(gate.next_time(kNow - 1ms) == kNow - 1ms);  // Another worker has read the clock a moment earlier.
@@ -109,7 +109,7 @@ TEST_CASE_METHOD(PausedTopic, "a destination counts as down through its endpoint
   CHECK(described().next_try == std::nullopt);
 }
 
-TEST_CASE_METHOD(PausedTopic, "a paused endpoint does not change since when its whole destination is down") {
+TEST_CASE_METHOD(PausedTopic, "a paused endpoint does not overwrite the down_since time of its destination") {
   DestinationState down;
   down.down_since = kNow - 1h;
   CHECK(described(down).down_since == kNow - 1h);

@@ -18,7 +18,7 @@ TEST_CASE("an idle relay's polling interval grows gradually, up to the configure
   CHECK(IdlePace{100ms, quiet}.look() == std::min<Duration>(look, 100ms));
 }
 
-TEST_CASE("the idle workers of a relay together claim as often as one does") {
+TEST_CASE("an idle worker's claim interval grows with the number of workers, up to five minutes") {
   CHECK(IdlePace{1s, 2s}.step(1) == 1s);
   CHECK(IdlePace{1s, 1h}.step(1) == 30s);
   CHECK(IdlePace{1s, 1h}.step(4) == 2min);

@@ -12,7 +12,7 @@ TEST_CASE("the estimated cost of a task rises only after three slow runs in a ro
   CHECK(cost.add(Duration{850}) == Duration{800});
 }
 
-TEST_CASE("work pauses in proportion to the time that it took, within both bounds") {
+TEST_CASE("Pacer pauses for a multiple of the last run's duration, between a minimum and a maximum") {
   using namespace std::chrono_literals;
   const auto [took, pause] = GENERATE(table<Duration, Duration>({{0ms, 200ms}, {30ms, 300ms}, {1h, 5s}}));
   Duration time = 7s;

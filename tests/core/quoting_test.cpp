@@ -35,7 +35,7 @@ TEST_CASE("text for a terminal is valid UTF-8 without control characters") {
   });
 }
 
-TEST_CASE("printable JSON keeps its meaning") {
+TEST_CASE("JSON that is escaped for a terminal parses back to the same text") {
   check_property("read back", [] {
     const std::string text = *any_text(0, 8) + steering_character() + *any_text(0, 8);
     const std::string escaped = printable_json(nlohmann::json(text).dump());
@@ -56,7 +56,7 @@ TEST_CASE("percent-encoded text holds no delimiter and decodes to itself") {
   });
 }
 
-TEST_CASE("a piece of UTF-8 loses only the characters that were cut") {
+TEST_CASE("whole_characters() drops only the partial UTF-8 characters at the ends of a substring") {
   const std::string text = "a金😀ö";
   const std::vector<std::size_t> starts{0, 1, 4, 8, 10};
   for (std::size_t begin = 0; begin <= text.size(); ++begin)

@@ -24,7 +24,7 @@ TEST_CASE("a token in front of a URL's scheme is hidden") {
   CHECK_FALSE(contains(redact_url("QZ@https://example.com/hook"), "QZ"));
 }
 
-TEST_CASE("a list of hosts and the folder of a socket stay as they are written") {
+TEST_CASE("a URL with several hosts or a percent-encoded socket directory is printed unchanged") {
   for (const char* url : {"kafka://a:1,b:2/topic", "postgres://%2Frun%2Fpostgresql/db"})
     CHECK(Url::parse(url).to_string() == url);
 }
@@ -36,7 +36,7 @@ TEST_CASE("a word for the shell is quoted no more than it must be, and has no ba
 
 TEST_CASE("JSON for a terminal keeps its layout") { CHECK(printable_json("[\r\n\t1]") == "[\r\n\t1]"); }
 
-TEST_CASE("a pattern for all channels is shown as its topic alone") {
+TEST_CASE("a route pattern whose channel is a wildcard is printed without the channel") {
   CHECK(RoutePattern::parse("*:order.*").to_string() == "order.*");
 }
 

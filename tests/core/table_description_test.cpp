@@ -34,7 +34,7 @@ TEST_CASE("a table name selects the configured mapping, a known layout, or Waybi
   CHECK_THROWS_WITH(chosen_table("unknown", described), Catch::Contains("describe any other"));
 }
 
-TEST_CASE("a table's description needs a payload, unless it names a product's layout") {
+TEST_CASE("a table mapping must name a payload column unless it uses a known layout such as debezium") {
   TableModel model = described_table();
   model.columns.clear();
   CHECK_THAT(verdict_on(model), Catch::Contains("say which column is the event_payload"));
@@ -83,7 +83,7 @@ TEST_CASE("a mapping with missing or contradictory status values is refused with
   CHECK_THAT(verdict_with({}, {"1"}), Catch::EndsWith("say which values mean pending"));
 }
 
-TEST_CASE("a path, a time zone or a filter that could change a statement is refused") {
+TEST_CASE("a mapping's JSON path, time zone or filter is refused if it is unsafe in SQL") {
   TableModel model = described_table();
   std::string setting = "paths";
   SECTION("the path of what waybill writes") { model.paths["retry_count"] = "$.Value"; }

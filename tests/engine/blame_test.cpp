@@ -122,7 +122,7 @@ TEST_CASE("an event that may crash the relay is sent alone, and full batches res
   CHECK(passes == std::vector<std::size_t>{1, 1, 1, 1, 100});
 }
 
-TEST_CASE("an outage that is found while a possibly poison event is in flight lasts only one pause") {
+TEST_CASE("an outage found while a suspected poison event is sent alone blocks sending for one pause only") {
   const Timestamp now = kEarliestSetClock;
   Gate gate;
   Gate::Pass suspect = gate.admit(1, now);
@@ -214,7 +214,7 @@ TEST_CASE_METHOD(Blaming,
   CHECK(most_attempts_but("") == 0);
 }
 
-TEST_CASE("a destination is failing from the third different event that fails until the next delivery") {
+TEST_CASE("a destination is marked as failing after three different events fail, until a delivery succeeds") {
   Timestamp now = kEarliestSetClock;
   Gate gate;
   const auto report = [&](std::vector<std::int64_t> ids, std::vector<Outcome> outcomes) {
@@ -314,7 +314,7 @@ TEST_CASE_METHOD(Blaming,
   CHECK(destination->calls <= 3 * (4 * (options.probes_in_proportion ? 1U : 3U) + 1));
 }
 
-TEST_CASE_METHOD(Blaming, "a poison event is isolated from its batch even if another store sends all the probes") {
+TEST_CASE_METHOD(Blaming, "a good event gets past a poison one in its batch even if another store does the probing") {
   options.probes_in_proportion = GENERATE(false, true);
   destination->answer = [](std::span<const Event> events) {
     const bool has_bad =
@@ -336,7 +336,7 @@ TEST_CASE_METHOD(Blaming, "a poison event is isolated from its batch even if ano
   CHECK(destination->delivered == Names{"good"});
 }
 
-TEST_CASE_METHOD(Blaming, "on a slow link batches stay at a size that passes, and grow when it gets faster") {
+TEST_CASE_METHOD(Blaming, "batches shrink to avoid timeouts on a slow link, and grow again when the link gets faster") {
   append_many(1500);
   carry(30ms);
   Relay routes = make_relay();

@@ -41,7 +41,7 @@ class ClaimCost : public Engine {
   std::size_t batches{0};
 };
 
-TEST_CASE_METHOD(ClaimCost, "300 refused events of one aggregate cost one claim each, in three batches") {
+TEST_CASE_METHOD(ClaimCost, "300 events of one aggregate that all end up dead are claimed once each, in 3 batches") {
   options.claim.ordering = GENERATE(Ordering::none, Ordering::aggregate);
   options.claim.dead_head = DeadHead::skip;
   const bool for_good = GENERATE(true, false);

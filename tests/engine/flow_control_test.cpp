@@ -115,7 +115,7 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.is_healthy_and_unlimited());
 }
 
-TEST_CASE_METHOD(Flowing, "ambiguous failures mark an endpoint down after a second without success, or after sixteen") {
+TEST_CASE_METHOD(Flowing, "an endpoint is down after one second of ambiguous failures, or after sixteen in a row") {
   send_new(1);
   SECTION("a second") {
     send_new(1, doubtful(), 999ms);
@@ -147,8 +147,7 @@ TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and more even
   CHECK(flow.most_events(now) == 0);
 }
 
-TEST_CASE_METHOD(Flowing,
-                 "Retry-After holds all retries until a success or a manual try, and after a success only its event") {
+TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after a success, and none after try_now") {
   const Event event = fresh();
   send(event, refusal(1h));
   const Timestamp end = now + 1h;
@@ -162,8 +161,7 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.take_retry_after(event) == Timestamp{});
 }
 
-TEST_CASE_METHOD(Flowing,
-                 "without a preset, one refusal pauses an endpoint, unless only that event keeps being refused") {
+TEST_CASE_METHOD(Flowing, "without a preset, a refusal pauses an endpoint, but an often refused event waits alone") {
   settings.probing = {};
   const Event bad = fresh();
   const Sent earlier = begin(fresh());
@@ -210,8 +208,7 @@ TEST_CASE_METHOD(Flowing, "an endpoint is no longer reported as down once no eve
   CHECK_FALSE(is_down_after(1s));
 }
 
-TEST_CASE_METHOD(Flowing,
-                 "retries get a quarter of the concurrent requests, and two more for each retry that succeeds") {
+TEST_CASE_METHOD(Flowing, "retries may use a quarter of the concurrency, plus two requests per successful retry") {
   CHECK(flow.take_retry_allowance(16, 1) == 3);
   CHECK(flow.take_retry_allowance(2, 0) == 1);
   send_new(5);
@@ -330,7 +327,7 @@ TEST_CASE_METHOD(Flowing, "queueing at the receiver is detected even if it answe
   CHECK(flow.concurrency() == 6);
 }
 
-TEST_CASE_METHOD(Flowing, "a burst to an endpoint that was down starts with one request, for a second at most") {
+TEST_CASE_METHOD(Flowing, "after an ambiguous failure only one request is sent, until it ends or a second has passed") {
   (void)begin(fresh());
   CHECK(flow.has_room(15, now));
   send_new(1, doubtful());
@@ -409,8 +406,7 @@ TEST_CASE_METHOD(Flowing, "occasional failures at a slow endpoint do not lower t
   CHECK(limits().empty());
 }
 
-TEST_CASE_METHOD(Flowing,
-                 "a failure streak recorded by another relay throttles retries until this relay has a success") {
+TEST_CASE_METHOD(Flowing, "failures recorded by another relay throttle this relay's retries until a success") {
   const FailureRun noted{now - 50s, now - 50s, true};
   CHECK_FALSE(flow.is_failure_run_over(noted));
   flow.adopt(noted);

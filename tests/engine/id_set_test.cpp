@@ -47,7 +47,7 @@ void compare_with_std_set(Choose choose) {
 
 }  // namespace
 
-TEST_CASE("a set of id blocks answers as a std::set does") {
+TEST_CASE("the memory store's id set behaves like std::set under random operations") {
   check_property("ids", [] { compare_with_std_set<std::int64_t>(some_id); });
   check_property("ids by time", [] {
     compare_with_std_set<id_blocks::TimedId>([] {

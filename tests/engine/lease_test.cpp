@@ -23,7 +23,7 @@ TEST_CASE("a clock change neither ends a lease nor extends it beyond its length"
   CHECK_FALSE(Lease::starting(later + 1h, 20s).corrected({later + 1h, later}));
 }
 
-TEST_CASE("a clock change is reported until accepted, and a forward one only with a monotonic clock") {
+TEST_CASE("StepDetector reports a clock jump until accept(), and a forward jump only with a monotonic clock") {
   const Timestamp start = kEarliestSetClock + 24h;
   StepDetector steps;
   CHECK(steps.read(start, 5s).unstepped == start);
@@ -93,7 +93,7 @@ TEST_CASE_METHOD(TwoHolders, "a renewal writes nothing until a quarter of the le
   CHECK(store->note(first.note_name()) != before);
 }
 
-TEST_CASE_METHOD(Engine, "a partition lease for a single route works without naming the route") {
+TEST_CASE_METHOD(Engine, "PartitionLease without a route takes all partitions, and gives up half when a relay joins") {
   PartitionLease first("g", "a", 20s);
   PartitionLease second("g", "b", 20s);
   const auto note = [&] { return store->note(first.note_name()).value_or(""); };
@@ -233,7 +233,7 @@ TEST_CASE_METHOD(WithRoutes,
   CHECK_FALSE(holds_orders());
 }
 
-TEST_CASE_METHOD(WithRoutes, "a worker takes no event of a partition that its relay holds for another route only") {
+TEST_CASE_METHOD(WithRoutes, "a relay that holds a partition for one route can't claim from it for another route") {
   const Connection other = join();
   fail_at("a");
   (void)worker->settle({});

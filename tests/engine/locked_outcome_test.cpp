@@ -59,7 +59,7 @@ class BesideLock : public Running {
   FirstRowLock lock;
 };
 
-TEST_CASE_METHOD(BesideLock, "a drain waits for a locked row without spinning, and says what it waits for") {
+TEST_CASE_METHOD(BesideLock, "a drain waits for a locked row without busy-looping, and logs which event is locked") {
   options.drain = true;
   RelayRunner runner = make_runner();
   std::thread running([&] { (void)runner.run(); });
@@ -121,8 +121,7 @@ TEST_CASE_METHOD(BesideLock, "an outcome that a locked row delays is logged once
   CHECK(lines == std::vector<std::string>{"event 1: its row is locked; the outcome is put off"});
 }
 
-TEST_CASE_METHOD(BesideLock,
-                 "recovery of expired leases continues while more are left, and counts only those it recovered") {
+TEST_CASE_METHOD(BesideLock, "lease recovery asks for another step after a full batch, and counts no locked row") {
   ClaimRequest crashed = options.relay.claim;
   crashed.lease = 1us;
   const auto store = open();

@@ -63,7 +63,7 @@ TEST_CASE_METHOD(Probed, "an event is tried as often as its own max_retry_count 
   CHECK(std::pair(get("bad").retry_count, get("bad").max_retry_count) == std::pair(limit, limit));
 }
 
-TEST_CASE_METHOD(Probed, "a user's own retry policy keeps its delays and five attempts") {
+TEST_CASE_METHOD(Probed, "an explicit retry policy of 10m retries at that interval, and gives up after five attempts") {
   policy = RetryPolicy::parse("10m");
   append({"bad"});
   run_for(39min);
@@ -110,7 +110,7 @@ TEST_CASE_METHOD(Probed,
   CHECK(get("lonely").publish_status == Status::succeeded);
 }
 
-TEST_CASE_METHOD(Probed, "poison events that have made a destination failing do not delay new events") {
+TEST_CASE_METHOD(Probed, "new events are delivered promptly while poison events keep a destination marked as failing") {
   append_many(300, "bad");
   run_for(1h);
   REQUIRE(gate->is_failing());
@@ -187,7 +187,7 @@ TEST_CASE_METHOD(Probed, "events that a handler postpones do not reduce the batc
   CHECK(destination->calls == 10);
 }
 
-TEST_CASE_METHOD(Probed, "on a store that can't hold back retries, events for a failing destination stay pending") {
+TEST_CASE_METHOD(Probed, "with a store that can't throttle retries, events for a failing destination stay pending") {
   class Earlier final : public ForwardingRepository {
    public:
     using ForwardingRepository::ForwardingRepository;
@@ -202,8 +202,7 @@ TEST_CASE_METHOD(Probed, "on a store that can't hold back retries, events for a 
   routed.reset();
 }
 
-TEST_CASE_METHOD(
-    Probed, "a webhook subscription retries as the presets do, and stops failing once its failures are cancelled") {
+TEST_CASE_METHOD(Probed, "a webhook subscription gets 40 attempts, and stops failing once its retries are cancelled") {
   REQUIRE(subscriptions.add({.name = "a", .to = "https://example.com/"}));
   append_many(3, "bad");
   (void)drain();

@@ -67,7 +67,7 @@ class Resting : public Running {
   Asked asked;
 };
 
-TEST_CASE_METHOD(Resting, "a runner needs a route") {
+TEST_CASE_METHOD(Resting, "RelayRunner refuses options without any worker") {
   options.workers.clear();
   CHECK_THROWS_AS(make_runner(), ConfigError);
 }
@@ -94,7 +94,7 @@ TEST_CASE_METHOD(Resting, "a drain waits for partitions that another relay is ab
   CHECK(sink.size() == 1);
 }
 
-TEST_CASE_METHOD(Resting, "a worker with overlap acknowledges its last batch before it goes idle") {
+TEST_CASE_METHOD(Resting, "a worker that overlaps batches acknowledges its last batch before it goes idle") {
   options.overlap = true;
   options.relay.claim.limit = 2;
   options.poll = options.relay.recovery_interval = kForever;
@@ -108,7 +108,7 @@ TEST_CASE_METHOD(Resting, "a worker does not wake for expired leases while its s
   run_until([&] { return asked.wait.load() > options.relay.recovery_interval; });
 }
 
-TEST_CASE_METHOD(Resting, "an idle worker calls the control hook once per poll, and sends no heartbeat") {
+TEST_CASE_METHOD(Resting, "an idle worker calls the steer callback once per poll, and sends no empty heartbeat") {
   options.poll = options.relay.delivery_budget = 1ms;
   options.relay.claim.lease = 3ms;
   std::atomic<int> steered{0};
@@ -120,7 +120,7 @@ TEST_CASE_METHOD(Resting, "an idle worker calls the control hook once per poll, 
   CHECK(asked.empty_heartbeats == 0);
 }
 
-TEST_CASE_METHOD(Resting, "a run's summary reports a destination as down only if the run was draining it") {
+TEST_CASE_METHOD(Resting, "a run's summary does not report a down destination that the run was not draining") {
   std::vector<Route> routes(2);
   routes[0] = {RoutePattern::parse("invoices"), "down", nullptr};
   routes[1] = {RoutePattern{}, "up", std::make_unique<SinkTransport>(sink)};

@@ -90,7 +90,7 @@ TEST_CASE_METHOD(StepCost, "a batch reaches its destination without being copied
   CHECK(delivered == 2);
 }
 
-TEST_CASE_METHOD(StepCost, "a route without an event in a batch records no delivery time") {
+TEST_CASE_METHOD(StepCost, "delivery time metrics are recorded only for routes that had events in the batch") {
   struct Timings final : ITelemetry {
     void count(std::string_view, const Labels&, std::uint64_t) noexcept override {}
     void observe(std::string_view, const Labels& labels, std::span<const Duration>) noexcept override {
@@ -124,7 +124,7 @@ TEST_CASE_METHOD(StepCost, "no attempt is started when less time is left than th
   CHECK(observed_relay(15s).step().released == 1);
 }
 
-TEST_CASE_METHOD(StepCost, "an appender does not search a batch for a bad event when the store itself has failed") {
+TEST_CASE_METHOD(StepCost, "Appender does not retry a batch event by event when the store itself has failed") {
   seen.fail("append");
   {
     Appender appender(std::make_unique<ObservedStore>(make_memory_repository(database), seen));
@@ -133,7 +133,7 @@ TEST_CASE_METHOD(StepCost, "an appender does not search a batch for a bad event 
   CHECK(seen.calls["append"] == 1);
 }
 
-TEST_CASE_METHOD(StepCost, "a relay takes no partitions that another has taken in the same moment") {
+TEST_CASE_METHOD(StepCost, "a relay that loses the race for a partition lease holds no partitions") {
   PartitionLease slow("group", "slow", 30s);
   PartitionLease quick("group", "quick", 30s);
   seen.next["replace_note"] = [&] { REQUIRE(quick.renew(*store)); };

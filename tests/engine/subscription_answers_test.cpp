@@ -6,7 +6,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE_METHOD(Subscribing, "a kind of store that keeps no subscriptions has none, and refuses one") {
+TEST_CASE_METHOD(Subscribing, "a store without subscription support lists no subscriptions and refuses to add one") {
   seen.has_tables = false;
   CHECK(subscriptions.all().empty());
   CHECK_NOTHROW(subscriptions.update());
@@ -55,8 +55,7 @@ TEST_CASE_METHOD(Subscribing, "a delivery that was retried by hand still waits a
   CHECK(delivery_of("e").state == State::waiting);
 }
 
-TEST_CASE_METHOD(Subscribing,
-                 "a subscription still counts one waiting delivery after the route's dead event is cancelled") {
+TEST_CASE_METHOD(Subscribing, "cancelling an event that is dead on its route leaves it waiting for a subscription") {
   subscribe({.name = "a"});
   append({"e"});
   subscriptions.update();
@@ -90,7 +89,7 @@ TEST_CASE_METHOD(Subscribing, "a store that remembers no attempts keeps no histo
   CHECK(Subscriptions(*forgetful).history_of(forgetful->find("e").value()).empty());
 }
 
-TEST_CASE_METHOD(Subscribing, "a subscription's last error outlives the relay that met it") {
+TEST_CASE_METHOD(Subscribing, "a subscription's last error is kept after a relay restart and a successful delivery") {
   subscribe({.name = "a"});
   append({"e1"});
   answer_with(Outcome::rejected("HTTP 400"));
@@ -175,7 +174,7 @@ class DrainedSubscriptions : public Subscribing {
   }
 };
 
-TEST_CASE_METHOD(DrainedSubscriptions, "a runner for subscriptions needs a thread") {
+TEST_CASE_METHOD(DrainedSubscriptions, "SubscriptionRunner refuses a thread count of zero") {
   CHECK_THROWS_AS(make_runner(0), ConfigError);
 }
 
@@ -205,7 +204,7 @@ TEST_CASE_METHOD(DrainedSubscriptions, "a drain of subscriptions ends only on an
   CHECK(summary.total.delivered == (ends ? 0 : 1));
 }
 
-TEST_CASE_METHOD(DrainedSubscriptions, "a runner for subscriptions that does not drain outlives any error") {
+TEST_CASE_METHOD(DrainedSubscriptions, "a SubscriptionRunner that is not draining survives a permanent store error") {
   SubscriptionRunner runner = make_runner();
   seen.fail("now", ErrorCode::corrupt);
   seen.next["wait"] = [&] { runner.stop(); };

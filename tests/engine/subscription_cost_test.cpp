@@ -33,7 +33,7 @@ TEST_CASE_METHOD(Subscribing, "a retry in an unordered subscription does not que
   CHECK(seen.calls["held_of"] == 0);
 }
 
-TEST_CASE_METHOD(Subscribing, "an idle subscription costs nothing when another gets an event") {
+TEST_CASE_METHOD(Subscribing, "an idle subscription adds no state reads when another subscription gets an event") {
   subscribe({.name = "a"});
   const auto cost = [&](const char* number) {
     drain();
@@ -68,8 +68,7 @@ TEST_CASE_METHOD(Subscribing, "nothing is written about subscriptions when nothi
   CHECK(seen.calls["set_head"] == 0);
 }
 
-TEST_CASE_METHOD(Subscribing,
-                 "a relay checks for deliveries queued by others only after they wrote, and not at each step") {
+TEST_CASE_METHOD(Subscribing, "a relay looks for deliveries queued by other processes only after they have written") {
   subscribe({.name = "a"});
   drain();
   wait(1s);
@@ -99,7 +98,7 @@ TEST_CASE_METHOD(Subscribing,
   CHECK(seen.calls["marked"] == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a subscription that is down claims nothing when the clock goes back a little") {
+TEST_CASE_METHOD(Subscribing, "a small clock step back causes no claim for a subscription that is down") {
   subscribe({.name = "a"});
   append({"e"});
   answer_with(Outcome::unavailable("down"));

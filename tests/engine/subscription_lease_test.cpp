@@ -103,7 +103,7 @@ TEST_CASE_METHOD(Subscribing,
   CHECK(destination->delivered == Names{"delayed", "behind"});
 }
 
-TEST_CASE_METHOD(Subscribing, "a subscription goes on when the store is lost just after a claim") {
+TEST_CASE_METHOD(Subscribing, "a subscription's event is delivered once despite a store error right after its claim") {
   subscribe({.name = "a"});
   (void)drain();
   append({"e"});

@@ -32,7 +32,7 @@ class ManyCustomers : public Subscribing {
   }
 };
 
-TEST_CASE_METHOD(ManyCustomers, "events for different customers are claimed and recorded together") {
+TEST_CASE_METHOD(ManyCustomers, "deliveries for many subscriptions take one write to claim and one to acknowledge") {
   drain();
   append_for_each("e");
   seen.calls.clear();

@@ -16,7 +16,7 @@ TEST_CASE_METHOD(Subscribing, "deleting a subscription's row by hand neither blo
   CHECK(destination->delivered == Names{"e"});
 }
 
-TEST_CASE_METHOD(Subscribing, "a subscription that is removed during a call is left out of its answer") {
+TEST_CASE_METHOD(Subscribing, "stats, history and cancel tolerate a subscription that is removed while they run") {
   subscribe({.name = "a", .order = Ordering::aggregate});
   subscribe({.name = "b"});
   append({"e"});
@@ -30,7 +30,7 @@ TEST_CASE_METHOD(Subscribing, "a subscription that is removed during a call is l
   CHECK_NOTHROW(subscriptions.cancel("a", {}));
 }
 
-TEST_CASE_METHOD(Subscribing, "nothing is written for a subscription that is removed just before") {
+TEST_CASE_METHOD(Subscribing, "queueing and history cleanup write nothing for a subscription that was just removed") {
   subscribe({.name = "a"});
   if (GENERATE(false, true)) subscribe({.name = "b", .wants = {.topics = {"invoices"}}});
   append({"e1"});

@@ -89,13 +89,13 @@ TEST_CASE_METHOD(SubscriptionWindow, "a retry is sent on time while another deli
   CHECK(first_stats().delivered == 2);
 }
 
-TEST_CASE_METHOD(SubscriptionWindow, "the deliveries of the last subscription end although it is removed meanwhile") {
+TEST_CASE_METHOD(SubscriptionWindow, "a delivery in flight still ends when the only subscription is removed") {
   append({"slow"});
   play({[&] { REQUIRE(subscriptions.remove("a")); }});
   CHECK(relay->under_way() == 0);
 }
 
-TEST_CASE_METHOD(SubscriptionWindow, "a lease that runs out costs only the deliveries that were not recorded") {
+TEST_CASE_METHOD(SubscriptionWindow, "an expired subscription lease costs an attempt only for deliveries in flight") {
   append({"slow", "quick"});
   play({[&] {
     wait(1min);

@@ -53,7 +53,7 @@ class Signing : public Engine {
   Duration stopwatch_{0};
 };
 
-TEST_CASE_METHOD(Signing, "a rotated secret signs up to its time and no longer, also where the destination is open") {
+TEST_CASE_METHOD(Signing, "a rotated secret stops signing at its expiry time, even on an already open destination") {
   SubscriptionRelay relay = relay_named("relay-a");
   const auto secrets_after = [&](Duration wait, const char* number) {
     clock->advance(wait);

@@ -38,7 +38,7 @@ std::string order_of_eight_threads(std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("in virtual time a sleep moves both clocks by exactly its length") {
+TEST_CASE("in virtual time a sleep advances the system and steady clocks by exactly its length") {
   const VirtualTime time;
   const Timestamp wall = SystemClock{}.now();
   const Duration steady = steady_time();
@@ -102,7 +102,7 @@ TEST_CASE("a thread that never waits does not stop virtual time") {
   CHECK(VirtualTime::elapsed() <= 11ms);
 }
 
-TEST_CASE("the threads of a frozen group wake up late") {
+TEST_CASE("in virtual time a sleeping thread of a frozen group wakes only when the freeze ends") {
   const VirtualTime time;
   VirtualTime::Group group;
   VirtualTime::join_group(&group);

@@ -175,7 +175,7 @@ TEST_CASE_METHOD(Windowed, "events of one aggregate run side by side only withou
   CHECK(slots.under_way.size() == (options.claim.ordering == Ordering::none && slots.overlaps_claims ? 4 : 1));
 }
 
-TEST_CASE_METHOD(Windowed, "a worker has one batch unacknowledged at most, or two with overlap") {
+TEST_CASE_METHOD(Windowed, "a worker has at most one unacknowledged batch, or two with the overlap option") {
   options.claim.limit = 10;
   options.overlap = GENERATE(false, true);
   warm_up();
@@ -219,7 +219,7 @@ TEST_CASE_METHOD(Windowed, "after an event times out, a different event is used 
   CHECK(slots.begun.at(1) == "good");
 }
 
-TEST_CASE_METHOD(Windowed, "a slow topic gets half of the slots at most") {
+TEST_CASE_METHOD(Windowed, "a slow topic uses at most half of the concurrent deliveries, so other topics get through") {
   slots.count = 8;
   slots.shared_by.topic = true;
   slots.answer = all_but_slow;
@@ -268,7 +268,7 @@ TEST_CASE_METHOD(Windowed, "an event that may crash its relay is not claimed aga
   CHECK(get("suspect").version == 2);
 }
 
-TEST_CASE_METHOD(Windowed, "a sender that throws costs one event an attempt") {
+TEST_CASE_METHOD(Windowed, "an exception from the transport costs only one of the events in flight an attempt") {
   append({"a", "b"});
   run();
   slots.answer = [](const Event&) -> Outcome { throw std::runtime_error("broken"); };
@@ -316,7 +316,7 @@ TEST_CASE_METHOD(Windowed, "a batch-only transport delivers within the relay's s
   CHECK(destination->calls == 5);
 }
 
-TEST_CASE("deliver_batch() keeps the contract of deliver()") {
+TEST_CASE("deliver_batch() skips an aggregate's later events after a failure, and delivers other aggregates") {
   Slots slots;
   slots.answer = [](const Event& event) {
     return event.event_no == "a1" ? Outcome::retry("500") : Outcome::delivered();
@@ -334,7 +334,7 @@ TEST_CASE("deliver_batch() keeps the contract of deliver()") {
   CHECK(slots.begun == std::vector<std::string>{"a1", "b1", "b2"});
 }
 
-TEST_CASE_METHOD(Running, "runners that overlap and share partitions drain a store, each event once") {
+TEST_CASE_METHOD(Running, "two runners with overlapping batches and shared partitions deliver each event once") {
   options.overlap = options.drain = true;
   options.partition_group = "all";
   options.relay.claim.limit = 10;

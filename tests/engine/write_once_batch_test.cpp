@@ -186,7 +186,7 @@ TEST_CASE_METHOD(WithoutClaims,
   CHECK(names(take(in_order(1))) == Names{"x1"});
 }
 
-TEST_CASE_METHOD(WithoutClaims, "write-once: a relay lists the new events again after a read has failed") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: after a failed read, a relay queries new events again and skips none") {
   start_busy();
   append({"e1", "e2", "e3"});
   REQUIRE(take(up_to(1)).size() == 1);

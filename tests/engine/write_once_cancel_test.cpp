@@ -53,7 +53,7 @@ TEST_CASE_METHOD(
   CHECK_FALSE(is_late("new"));
 }
 
-TEST_CASE_METHOD(WriteOnceCancel, "a cancel reports the events that a write-once relay had begun") {
+TEST_CASE_METHOD(WriteOnceCancel, "cancel reports events that a write-once relay is already delivering as too late") {
   start_busy(100);
   append({"delivered", "hanging", "waiting", "unread"});
   const std::vector<Event> taken = take(up_to(3));
@@ -84,7 +84,7 @@ TEST_CASE_METHOD(WriteOnceCancel, "cancel does not wait for a write-once relay t
   CHECK(unwritten() == 1);
 }
 
-TEST_CASE_METHOD(Subscribing, "a cancel reports the deliveries that a relay has taken for a subscription") {
+TEST_CASE_METHOD(Subscribing, "cancel reports a subscription delivery that is already in flight as too late") {
   subscribe({.name = "a"});
   append({"taken"});
   ChangeRequest request;

@@ -127,7 +127,7 @@ TEST_CASE_METHOD(WithoutClaims,
   CHECK(under_way.size() + theirs + deliver_all(*worker).size() == kEvents);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a relay that waits for partitions searches for no events") {
+TEST_CASE_METHOD(WithoutClaims, "a write-once relay that waits for partitions claims nothing and reads one row") {
   start_busy();
   append({"e"});
   append_delayed("due", 0s);
@@ -340,7 +340,7 @@ TEST_CASE_METHOD(WithoutClaims, "write-once: a replay does not wait for events i
   CHECK_FALSE(worker->published({.routes = {{RoutePattern::parse("invoices")}}, .owner = "worker"}).in_progress);
 }
 
-TEST_CASE_METHOD(WithoutClaims, "due delayed events and a burst of new ones take turns") {
+TEST_CASE_METHOD(WithoutClaims, "write-once claims alternate between new events and due scheduled events") {
   start_busy();
   for (int number = 0; number < 20; ++number) {
     append_delayed("delayed" + std::to_string(number), 0s);
@@ -412,7 +412,7 @@ TEST_CASE_METHOD(WithoutClaims, "write-once: probing a destination that is down 
   CHECK_FALSE(store->note("partitions "));
 }
 
-TEST_CASE_METHOD(WithoutClaims, "a worker that asks for more partitions gets their oldest event first") {
+TEST_CASE_METHOD(WithoutClaims, "a worker that widens its claim to more partitions gets their oldest event first") {
   start_busy();
   append_to("x", {"x1"});
   append_to("y", {"y1"});

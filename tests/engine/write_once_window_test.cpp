@@ -35,9 +35,7 @@ class WriteOnceWindow : public WithoutClaims {
   bool has_rival{false};
 };
 
-TEST_CASE_METHOD(
-    WriteOnceWindow,
-    "write-once: a slow event is claimed by the worker that delivers it, and quick events are not claimed") {
+TEST_CASE_METHOD(WriteOnceWindow, "write-once: only a slow delivery's row is claimed, and only by its own worker") {
   append({"slow"});
   const Event slow = take().at(0);
   clock->advance(1s);
@@ -137,7 +135,7 @@ TEST_CASE_METHOD(WriteOnceWindow,
   for (const Event& event : taken) CHECK(position_of(get(event.event_no)) == position_of(event));
 }
 
-TEST_CASE_METHOD(WriteOnceWindow, "a long backlog of one aggregate is not polled or read again while it moves") {
+TEST_CASE_METHOD(WriteOnceWindow, "one aggregate's long backlog is not reread while it is delivered event by event") {
   append_followers(12'000);
   std::vector<Event> head = take(in_order(1));
   REQUIRE(claim_until_quiet().rescan_in == Duration{500ms});
@@ -156,8 +154,7 @@ TEST_CASE_METHOD(WriteOnceWindow, "a long backlog of one aggregate is not polled
   CHECK(names(claim_until_quiet().events) == Names{"behind"});
 }
 
-TEST_CASE_METHOD(WithoutClaims,
-                 "write-once: a backlog behind normally claimed events is delivered without claims again") {
+TEST_CASE_METHOD(WithoutClaims, "write-once: an aggregate's backlog needs no claims after its first, claimed events") {
   worker = worker_of("a");
   for (int number = 0; number < 1500; ++number) append(make_event("x" + std::to_string(number), "orders", "x"));
   const std::vector<Event> claimed = take(in_order(2));

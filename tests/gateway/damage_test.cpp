@@ -182,7 +182,7 @@ void zero_root_of(Gateway& gateway, const std::string& tree) {
   overwrite(gateway.path(), (root - 1) * size, std::string(static_cast<std::size_t>(size), '\0'));
 }
 
-TEST_CASE("two similar tables that lost their root pages get rows back only if the pointer map shows whose they are") {
+TEST_CASE("a salvage restores the rows of two look-alike tables only if the pointer map tells them apart") {
   Chance chance(1);
   const bool is_own_file = GENERATE(false, true);
   Gateway gateway({.query = "recover=salvage", .is_own_file = is_own_file});
@@ -199,7 +199,7 @@ TEST_CASE("two similar tables that lost their root pages get rows back only if t
   if (is_own_file) CHECK_THAT(gateway.take_log(), Contains("waybill_lost_and_found_2 holds"));
 }
 
-TEST_CASE("a salvage rebuilds a full-text index and names broken references, and is not repeated") {
+TEST_CASE("a salvage rebuilds a damaged full-text index, logs broken foreign keys, and runs only once") {
   Chance chance(1);
   Gateway gateway({.query = "recover=salvage"});
   gateway.work(chance, 5);

@@ -58,7 +58,7 @@ TEST_CASE("new firmware reads old events using a field's default, and unreadable
   CHECK(batteries == expected);
 }
 
-TEST_CASE("in the kit as in production, an event waits for the version that understands it") {
+TEST_CASE("in the test kit, events that old handlers can't process are delivered after an upgrade") {
   testing::TestRelay relay({.preset = "production"});
   HandlerMap handlers;
   handlers.add([](const StrictReading&) {});
@@ -76,7 +76,7 @@ TEST_CASE("in the kit as in production, an event waits for the version that unde
   CHECK(relay.run_for(std::chrono::hours{1}) == 2);
 }
 
-TEST_CASE("a full store drops a typed event by its topic, or without one by its type") {
+TEST_CASE("drop_order matches a typed event by its topic, or by its type if it has no topic") {
   const TempDir folder;
   const std::string place = GENERATE(false, true) ? "memory:" : "sqlite:" + (folder.path() / "a.db").string();
   const auto store = init_store(place + "?preset=device&max_events=3&drop_order=*,alarm.*").connect();

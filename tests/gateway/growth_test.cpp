@@ -48,7 +48,7 @@ class Growth {
   std::uintmax_t largest{0};
 };
 
-TEST_CASE("a connection that is configured keeps the WAL short without any relay") {
+TEST_CASE("an application's configured connection keeps the WAL below 5 MiB without any relay") {
   Growth growth({.query = GENERATE("profile=standard", "profile=device")});
   for (int i = 0; i < 5000; ++i) growth.insert();
   CHECK(growth.largest_wal > 3 * kMiB);
@@ -88,7 +88,7 @@ TEST_CASE("plain INSERTs stay within twice max_bytes while the link is down", "[
   CHECK_THAT(growth.gateway.take_log(), Catch::Matchers::Contains("the file has reached max_bytes"));
 }
 
-TEST_CASE("tables of the application that outgrow max_bytes leave the events half of their room", "[slow]") {
+TEST_CASE("events still get space when the application's own tables exceed max_bytes", "[slow]") {
   const std::string on_full = GENERATE("reject", "drop_oldest");
   Growth growth({.query = "max_bytes=2MiB&on_full=" + on_full});
   for (int i = 0; i < 100; ++i) growth.insert();

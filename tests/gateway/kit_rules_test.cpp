@@ -108,7 +108,7 @@ TEST_CASE("with a preset, the test kit loses no event to a destination that fail
   CHECK(kit.relay.run_for(5min) == 20);
 }
 
-TEST_CASE("the kit's buffer fills during an outage") {
+TEST_CASE("during an outage the test kit drops or rejects events by max_events, drop_order and on_full") {
   Kit kit({.preset = "device", .rules = {{"max_events", "2"}, {"drop_order", "*,alarm"}}});
   kit.destination.set_down(true);
   for (const char* number : {"alarm", "a1", "a2", "a3"}) {
@@ -125,7 +125,7 @@ TEST_CASE("the kit's buffer fills during an outage") {
   CHECK(kit.append("a4") == AppendStatus::inserted);
 }
 
-TEST_CASE("the kit follows a new rule, and applies retention on its clock") {
+TEST_CASE("the test kit applies changed retention rules, and archives and purges by its fake clock") {
   Kit kit({});
   kit.append("a");
   kit.relay.run();
@@ -162,7 +162,7 @@ TEST_CASE("the test kit works on a program's own store, with its rules and its o
   CHECK(store->backlog().depth() == 0);
 }
 
-TEST_CASE("the kit on SQLite has a limit in bytes, and the one in memory refuses it") {
+TEST_CASE("the test kit enforces max_bytes on SQLite, and refuses that rule for a memory store") {
   const testing::TestRelayOptions options{.preset = "device", .rules = {{"max_bytes", "1MiB"}}};
   CHECK_THROWS_WITH(testing::TestRelay(options), "only a SQLite store has the rule max_bytes");
   SQLite::Database database(":memory:", SQLite::OPEN_READWRITE);

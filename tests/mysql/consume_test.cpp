@@ -102,7 +102,7 @@ class Consuming : protected OnSharedServers {
 };
 
 // The store itself tries once more, so each fault has to happen twice.
-TEST_CASE_METHOD(Consuming, "consume outlasts an unknown outcome and a lost connection, unless it drains",
+TEST_CASE_METHOD(Consuming, "consume survives losing the connection at BEGIN or COMMIT, but fails with --drain",
                  "[consume]") {
   const std::string lost = GENERATE("COMMIT", "BEGIN");
   const bool drain = GENERATE(false, true);

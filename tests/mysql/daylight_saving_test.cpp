@@ -77,7 +77,7 @@ TEST_CASE("leases and retry delays keep their length while the clocks of the sto
   }
 }
 
-TEST_CASE("an outbox on the caller's connection writes in the store's zone without being told") {
+TEST_CASE("MysqlOutbox writes times in the store's time zone without being given that zone") {
   for (const MysqlServer& server : mysql_servers()) {
     INFO(server.name);
     InBerlin database(server);

@@ -107,7 +107,7 @@ TEST_CASE_METHOD(Counted, "an idle check costs two SQL statements", "[idle]") {
 
 // The full pause takes 40 s to reach. After 4 s the relay sends about 20 statements a second, and 70 without the rule.
 // A busy machine only lowers the rate.
-TEST_CASE_METHOD(Counted, "an idle relay asks the server less, and still delivers", "[idle]") {
+TEST_CASE_METHOD(Counted, "an idle relay sends under 45 statements a second, and still delivers", "[idle]") {
   std::atomic<std::size_t> delivered{0};
   RunnerOptions running;
   running.relay.claim.owner = "idle";

@@ -62,7 +62,7 @@ class LongSessions {
   int rounds_{0};
 };
 
-TEST_CASE("a Galera node loses no event while an arbitrator comes and goes", "[ids]") {
+TEST_CASE("batch appends on Galera return the right ids when an arbitrator joins or leaves", "[ids]") {
   const std::string provider = "/usr/lib/galera/libgalera_smm.so";
   ProcessOptions garbd;
   for (const char* path : {"/usr/bin/garbd", "/usr/sbin/garbd"})
@@ -122,7 +122,7 @@ TEST_CASE_METHOD(OnPrivateServers,
   CHECK(value("SELECT COUNT(*) FROM waybill_attempt") == "10");
 }
 
-TEST_CASE_METHOD(OnPrivateServers, "old attempts are removed without a lock on those that stay", "[ids]") {
+TEST_CASE_METHOD(OnPrivateServers, "trimming old attempts is not blocked by a lock on a newer attempt", "[ids]") {
   options.attempts = 150;
   const auto store = open();
   for (const char* prefix : {"first", "second"}) (void)fail_many(*store, prefix, 100);
@@ -161,7 +161,7 @@ TEST_CASE_METHOD(OnPrivateServers, "a write-once relay delivers ids from 2^63 to
   CHECK(succeed_with_all(*relay) == Numbers{"low", "high"});
 }
 
-TEST_CASE_METHOD(OnSharedServers, "write-once leaves a listed id alone that is reused in another partition", "[ids]") {
+TEST_CASE_METHOD(OnSharedServers, "write-once skips a prefetched id that is reused in another partition", "[ids]") {
   const auto relay = WriteOnce({}).wrap(open());
   ClaimRequest request = claim_request(2);
   request.partitions.bits = std::uint64_t{1} << (Partitions::hash_of("ours") % Partitions::kCount);

@@ -191,7 +191,7 @@ class CallingTransport final : public ITransport {
   std::function<void(const Event&)> call_;
 };
 
-TEST_CASE_METHOD(LockedRow, "relays go on while a row stays locked beyond its lease, and repeat nothing", "[locked]") {
+TEST_CASE_METHOD(LockedRow, "a row locked past its lease blocks no other event, and nothing is resent", "[locked]") {
   options.clock = nullptr;
   std::atomic<int> deliveries{0};
   const auto routes = [&](std::size_t) {

@@ -12,7 +12,7 @@ TEST_CASE_METHOD(OnPrivateServers, "an init that gives up on a lock names the co
   CHECK(is(error_of_blocked_init(user_with("ALL"), application), ErrorCode::busy, {"may not see"}));
 }
 
-TEST_CASE_METHOD(OnPrivateServers, "no store begins to write while an earlier commit is stuck", "[session]") {
+TEST_CASE_METHOD(OnPrivateServers, "a store refuses to open for writing while a COMMIT is stuck", "[session]") {
   options.timeout = 1s;
   PlainClient earlier(options);
   const std::string stuck = "connection " + earlier.value("SELECT CONNECTION_ID()") + ",";

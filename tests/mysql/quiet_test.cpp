@@ -57,7 +57,7 @@ TEST_CASE_METHOD(Quiet, "an idle wait, and the claim after it, read the claim in
   CHECK(scans_prepared() == (request.ordering == Ordering::none ? 0U : 1U));
 }
 
-TEST_CASE_METHOD(Quiet, "a relay's own success does not end its next wait", "[quiet]") {
+TEST_CASE_METHOD(Quiet, "a relay's own acknowledgement does not wake it from its next idle wait", "[quiet]") {
   come_to_rest();
   insert(1, 1);
   REQUIRE(succeed(*store, store->claim(request).events.at(0)) == SettleStatus::applied);

@@ -25,7 +25,7 @@ class ManyLeases : protected OnPrivateServers {
   }
 };
 
-TEST_CASE_METHOD(ManyLeases, "recovery reads a few rows for each lease, however many there are", "[recovery]") {
+TEST_CASE_METHOD(ManyLeases, "recovering expired leases reads a bounded number of rows per lease", "[recovery]") {
   add_leases("3600");
   add_leases("-1 - a.i");
   const auto store = open();

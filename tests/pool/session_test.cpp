@@ -167,7 +167,7 @@ TEST_CASE_METHOD(PooledConnection, "a connection that breaks within a call commi
   CHECK(numbers_in("biz_event_inbox") == "a");
 }
 
-TEST_CASE_METHOD(PooledConnection, "a result that waits to be read does not cost the transaction") {
+TEST_CASE_METHOD(PooledConnection, "an unread result fails an append, but leaves the transaction usable") {
   program.run("START TRANSACTION");
   REQUIRE(mysql_query(handle, "SELECT 1") == 0);
   MYSQL_RES* unread = mysql_use_result(handle);
@@ -176,7 +176,7 @@ TEST_CASE_METHOD(PooledConnection, "a result that waits to be read does not cost
   append("a");
 }
 
-TEST_CASE_METHOD(PooledConnection, "an append takes the round trips that the manual names") {
+TEST_CASE_METHOD(PooledConnection, "an append takes 3 round trips, 8 after a session reset, and 10 with a new outbox") {
   request("first");
   CHECK(round_trips_of([&] { append("kept"); }) == 3);
   renew_session("reset");

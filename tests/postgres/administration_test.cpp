@@ -19,7 +19,7 @@ Finding finding_named(IEventRepository& store, const std::string& name) {
   return found != all.end() ? *found : Finding{Finding::Level::ok, name, "", ""};
 }
 
-TEST_CASE("a PostgreSQL URL becomes libpq's parameters", "[url]") {
+TEST_CASE("a PostgreSQL URL is converted to a libpq connection string", "[url]") {
   const auto connection = [](const char* url) { return postgres_options(Url::parse(url), {}).connection; };
   CHECK(connection("postgresql://") == "");
   CHECK(connection("postgres://app:it's%5C@db:5433/shop?sslmode=require&schema=x") ==
@@ -52,7 +52,7 @@ TEST_CASE_METHOD(PostgresSchema,
   CHECK(postgres_init_plan(options()).empty());
 }
 
-TEST_CASE_METHOD(PostgresSchema, "doctor names a snapshot, dead rows and a sequence with a cache", "[doctor]") {
+TEST_CASE_METHOD(PostgresSchema, "doctor reports an open snapshot, table bloat and a cached sequence", "[doctor]") {
   const auto store = init();
   for (const Finding& finding : store->diagnose()) {
     INFO(finding.name << ": " << finding.detail);

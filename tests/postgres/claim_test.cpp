@@ -98,7 +98,7 @@ TEST_CASE_METHOD(PostgresDatabase,
   CHECK(claimed == Numbers{"e500000", "e2000000"});
 }
 
-TEST_CASE_METHOD(PostgresSchema, "writers notify only while a relay sleeps, and that wakes it", "[claim]") {
+TEST_CASE_METHOD(PostgresSchema, "an INSERT sends NOTIFY only while a relay is idle, and wakes it", "[claim]") {
   (void)init();
   PostgresOptions rarely = options();
   rarely.look_every = kForever;

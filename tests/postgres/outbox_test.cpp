@@ -55,7 +55,7 @@ TEST_CASE_METHOD(PostgresSchema, "outbox and inbox find their schema without the
   CHECK(caller.value("SELECT COUNT(*) FROM pg_prepared_statements") == "0");
 }
 
-TEST_CASE_METHOD(PostgresDatabase, "outbox and inbox go on in a new session, but not without a transaction",
+TEST_CASE_METHOD(PostgresDatabase, "outbox and inbox survive a reset or reconnect, but need a transaction",
                  "[outbox]") {
   PostgresClient caller({.connection = options().connection});
   PostgresOutbox outbox(caller.handle(), {.schema = options().schema});
@@ -136,7 +136,7 @@ TEST_CASE_METHOD(PostgresSchema, "doctor tells how to raise a sequence that is b
   CHECK(cure().empty());
 }
 
-TEST_CASE_METHOD(PostgresDatabase, "waybill_append answers as the library does, also after an archive", "[outbox]") {
+TEST_CASE_METHOD(PostgresDatabase, "waybill_append() finds duplicates and conflicts, even archived ones", "[outbox]") {
   const auto store = open_postgres(options());
   const auto append = [&](const std::string& payload, const std::string& more = "") {
     return value("SELECT waybill_append('e1', 'ORDER', '1', 'PAID', '" + payload + "'" + more + ")");

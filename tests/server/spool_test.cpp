@@ -5,7 +5,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("a spool returns its bytes and frees its space, whether it kept them in memory or on disk") {
+TEST_CASE("a spool buffer returns the appended bytes and frees its quota, both in memory and on disk") {
   const auto memory = GENERATE(as<std::size_t>{}, 0, 30'000, 1'000'000);
   server::SpoolSpace space{memory, 100'000};
   server::Spool spool{space};

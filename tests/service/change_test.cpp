@@ -85,7 +85,7 @@ TEST_CASE_METHOD(Changing, "a retry or cancellation for a subscription changes i
   CHECK(status_of("e1") == Status::pending);
 }
 
-TEST_CASE_METHOD(Changing, "a subscription's outage shows at once, without waiting for the next count of the store") {
+TEST_CASE_METHOD(Changing, "renew_subscriptions() shows a subscription's new outage without recounting the store") {
   subscribe("audit");
   StoreCounts counts = count_store(*plain);
   clock->advance(1s);
@@ -117,7 +117,7 @@ TEST_CASE_METHOD(Changing,
   CHECK(refusal_of([&] { (void)cancel_events(*store, {.batch = 0}); }) == "a batch must have at least one event");
 }
 
-TEST_CASE_METHOD(Changing, "a store that ignores lists of ids changes events by a filter, but never by a pattern") {
+TEST_CASE_METHOD(Changing, "cancelling by a pattern is refused on a store that ignores EventFilter::ids") {
   append_numbered({"a1", "b1"});
   StoreIgnoringIds old{watched.connect()};
   const ChangeRequest by_pattern{.search = make_search(old, {{"event_no_like", "a"}})};
@@ -126,7 +126,7 @@ TEST_CASE_METHOD(Changing, "a store that ignores lists of ids changes events by 
   CHECK(cancel_events(old, {}).changed == 2);
 }
 
-TEST_CASE_METHOD(Changing, "a replay takes the events that are named, or else those of the search") {
+TEST_CASE_METHOD(Changing, "a replay selects events by their event numbers, or else by a search") {
   append_numbered({"a1", "a2", "b1"});
   subscribe("audit");
   const Subscription audit = subscription_named("audit");
@@ -135,7 +135,7 @@ TEST_CASE_METHOD(Changing, "a replay takes the events that are named, or else th
   CHECK(Subscriptions{*plain}.stats().at(0).waiting == 1);
 }
 
-TEST_CASE_METHOD(Changing, "a replay by a filter makes no more queries than the subscription's own replay") {
+TEST_CASE_METHOD(Changing, "replay_events() makes no more queries than Subscriptions::replay()") {
   append_numbered({"a1", "a2"});
   subscribe("audit");
   subscribe("billing");

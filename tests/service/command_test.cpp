@@ -60,7 +60,7 @@ TEST_CASE_METHOD(Commanding, "resuming a route that was never paused writes noth
   CHECK(calls.count("write") == 0);
 }
 
-TEST_CASE_METHOD(Commanding, "a relay that can't read the commands for a moment delivers nothing before it can") {
+TEST_CASE_METHOD(Commanding, "a paused route delivers nothing when the relay's first read of the pause state fails") {
   record_routes({"*"});
   command(Kind::pause);
   append_numbered({"e1"});
@@ -72,7 +72,7 @@ TEST_CASE_METHOD(Commanding, "a relay that can't read the commands for a moment 
   CHECK(log.count("*=test: is paused by alice") == 1);
 }
 
-TEST_CASE_METHOD(Commanding, "a relay that may no longer read the commands keeps its pause") {
+TEST_CASE_METHOD(Commanding, "a route stays paused when the relay loses the privilege to read the pause state") {
   record_routes({"*"});
   command(Kind::pause);
   RelayService service(options, connectors);
@@ -105,7 +105,7 @@ TEST_CASE_METHOD(Commanding, "a worker with a stale read does not undo a pause t
   CHECK(log.count("is resumed") == 0);
 }
 
-TEST_CASE_METHOD(Commanding, "a busy relay does not ask for commands and new subscriptions with each batch") {
+TEST_CASE_METHOD(Commanding, "a busy relay does not query for pause commands and new subscriptions with each batch") {
   record_routes({"*"});
   command(Kind::try_now);
   serve_subscriptions();

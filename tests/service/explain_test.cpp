@@ -47,7 +47,7 @@ NewEvent due_at(NewEvent event, Timestamp time) {
 
 }  // namespace
 
-TEST_CASE("the advice for a failed handler points to the service, whatever the exception's text") {
+TEST_CASE("the advice for a handler error points to the handler's service, whatever words the error has") {
   CHECK_THAT(std::string{cure_for("the handler failed: connection refused")}, Contains("log of the service"));
   CHECK_THAT(std::string{cure_for("the service has no handler for the type 'PASSWORD'")}, Contains("a handler for"));
 }
@@ -61,7 +61,7 @@ TEST_CASE_METHOD(Explaining, "a due event is explained as queued, and a delivere
   CHECK(kinds("e1").empty());
 }
 
-TEST_CASE_METHOD(Explaining, "a scheduled event says until when, and so does its route") {
+TEST_CASE_METHOD(Explaining, "a scheduled event and its route are explained as not due, with the event's due time") {
   append(due_at(make_event("e1"), kNow + 1h));
   CHECK(kinds("e1") == "not_due");
   CHECK(reasons("e1").at(0).until == kNow + 1h);
@@ -71,7 +71,7 @@ TEST_CASE_METHOD(Explaining, "a scheduled event says until when, and so does its
   CHECK(health().waits.empty());
 }
 
-TEST_CASE_METHOD(Explaining, "events behind a retry or a dead event are blocked, and all are counted") {
+TEST_CASE_METHOD(Explaining, "events behind a retrying or dead event are explained and counted as blocked") {
   attempt(make_event("retried", "A"), Command::fail, "HTTP 500");
   attempt(make_event("dead", "B"), Command::reject, "HTTP 422");
   append_behind("A", 3);
@@ -226,7 +226,7 @@ TEST_CASE_METHOD(Explaining, "a search for dead events includes dead subscriptio
   CHECK(totals_of(count_store(*store)).dead == 0);
 }
 
-TEST_CASE_METHOD(Explaining, "the backlog has an age although its first event was delivered during the count") {
+TEST_CASE_METHOD(Explaining, "the backlog's age is still reported if its oldest event is delivered during the count") {
   struct LosingTheFirst final : ForwardingRepository {
     using ForwardingRepository::ForwardingRepository;
     Backlog backlog() override { return {1, 0, 0, std::nullopt, 0}; }

@@ -39,7 +39,7 @@ TEST_CASE("the advice for an HTTP error depends on its status, and not on the re
   }
 }
 
-TEST_CASE_METHOD(WatchedStore, "a group of failures shows three values of a field, and says if there are more") {
+TEST_CASE_METHOD(WatchedStore, "a failure group lists at most three event types, and flags that there are more") {
   int events = 0;
   const auto types_after = [&](const std::vector<std::string>& types) {
     for (const std::string& type : types) {

@@ -88,7 +88,7 @@ TEST_CASE_METHOD(Checking, "a route that is down or paused says since when and w
   CHECK(status() == "paused by alice since 2026-05-28 20:26:40: maintenance");
 }
 
-TEST_CASE_METHOD(Checking, "a source is a problem when it has lagged for a minute, until its relay is lost") {
+TEST_CASE_METHOD(Checking, "a minute of source lag is reported as a problem, unless the source's relay is gone") {
   list_relay("relay-a", "*",
              R"(,"sources":[{"source":"in:","lag":7,"behind_since":")" + format_time(kNow - 30s) + "\"}]");
   CHECK(problems().empty());
@@ -151,7 +151,7 @@ TEST_CASE_METHOD(Checking, "write-once delivery records never hide the age of an
   CHECK(count_store(*store).backlog.oldest <= kNow + 1min);
 }
 
-TEST_CASE("the totals name the subscription that has waited longest, unless an event has waited longer") {
+TEST_CASE("the totals name the subscription with the oldest backlog, unless the outbox's backlog is older") {
   StoreCounts counts;
   counts.subscriptions = {waiting_since("idle", {})};
   CHECK(totals_of(counts).oldest_of.empty());
@@ -180,7 +180,7 @@ TEST_CASE_METHOD(Checking,
   CHECK(judge_health(*store, {}, {}, {.age = {}}).delivery == HealthLevel::ok);
 }
 
-TEST_CASE_METHOD(Checking, "without check=strict, a route that is down causes a warning only on request") {
+TEST_CASE_METHOD(Checking, "a route that is down affects the health verdict only with warns_of_own_routes") {
   const StoreStatus own{.routes = {{.name = "billing", .up = false}}};
   CHECK(judge_health(*store, {}, own).delivery == HealthLevel::ok);
   CHECK(judge_health(*store, {}, own, {.warns_of_own_routes = true}).summary() == "the route billing is down");

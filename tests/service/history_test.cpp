@@ -66,7 +66,7 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
   CHECK(route.destination.next_try == kNow + 7s);
 }
 
-TEST_CASE_METHOD(WatchedStore, "stats does not show a next try that is too late for a store with a preset") {
+TEST_CASE_METHOD(WatchedStore, "with a preset, a down route's next try is estimated from the preset's pauses") {
   (void)change_rules(*plain, {{"preset", "production"}});
   const Timestamp down = plain->now() - 16s;
   const RouteState route{{}, "*=test:", {down, down + 1s, "refused", down}, 30s};
@@ -76,7 +76,7 @@ TEST_CASE_METHOD(WatchedStore, "stats does not show a next try that is too late 
   CHECK(next_try < down + 20s);
 }
 
-TEST_CASE_METHOD(WatchedStore, "the default replace_note() compares before it writes") {
+TEST_CASE_METHOD(WatchedStore, "the default replace_note() writes only if the old value is the expected one") {
   CHECK(store->IEventQueries::replace_note("turn", "", "a"));
   CHECK_FALSE(store->IEventQueries::replace_note("turn", "", "b"));
   CHECK(store->note("turn") == "a");

@@ -146,7 +146,7 @@ TEST_CASE_METHOD(HeldUp,
   CHECK_THAT(reasons("holder").at(0).detail, Contains("the clock was set back; it runs out 30s after"));
 }
 
-TEST_CASE_METHOD(HeldUp, "events that are held up are counted for each route and holder") {
+TEST_CASE_METHOD(HeldUp, "events with stale leases are counted per route and lease owner") {
   append_numbered({"e1", "e2"});
   append(mail_event("m1"));
   REQUIRE(plain->claim(claim_request(100, "one")).events.size() == 3);
@@ -296,7 +296,7 @@ TEST_CASE_METHOD(HeldUp, "blocked events are found however large the backlog of 
   CHECK(blocked[0].is_sampled == (others > 1000));
 }
 
-TEST_CASE_METHOD(HeldUp, "a destination is failing in each view, also after a restart, until an event is delivered") {
+TEST_CASE_METHOD(HeldUp, "health and explanations show a failing destination, even after a restart, until a success") {
   list({{"relay-a"}});
   append_numbered({"e1"});
   routes[0].destination = {.down_since = {},
@@ -321,7 +321,7 @@ TEST_CASE_METHOD(HeldUp, "a destination is failing in each view, also after a re
   CHECK(status_text(stored().routes.at(0)) == "up, 25% of attempts succeed");
 }
 
-TEST_CASE_METHOD(HeldUp, "an event that waits long without a known fault is named with its route") {
+TEST_CASE_METHOD(HeldUp, "an event that waits five minutes for no known reason is reported as overdue") {
   list({{"relay-a"}});
   NewEvent scheduled = make_event("later", "other");
   scheduled.next_retry_time = kNow + 1h;
@@ -340,7 +340,7 @@ TEST_CASE_METHOD(HeldUp, "an event that waits long without a known fault is name
   CHECK(problems(Problem::Kind::overdue).empty());
 }
 
-TEST_CASE_METHOD(HeldUp, "a subscription is held up by a holder that seems to be gone") {
+TEST_CASE_METHOD(HeldUp, "subscription deliveries leased to a relay that is gone are reported as a stale lease") {
   subscribe("audit");
   append_numbered({"e1", "e2"});
   finish_by_route(*plain);
@@ -404,7 +404,7 @@ TEST_CASE_METHOD(HeldUp,
   CHECK(problems(down).at(0).until == kNow + 5s);
 }
 
-TEST_CASE_METHOD(HeldUp, "of the endpoints that are down the oldest is named, and the others are counted") {
+TEST_CASE_METHOD(HeldUp, "an outage report names the endpoint that has been down longest, and counts the rest") {
   DestinationState& state = routes[0].destination;
   state.endpoints = {{"topic=a", kNow - 1min, kNow + 1s, "HTTP 502"}};
   state.endpoints_paused = 1;
@@ -429,7 +429,7 @@ TEST_CASE_METHOD(HeldUp, "a rate limit is given as the reason for a backlog that
   CHECK(health().waits.empty());
 }
 
-TEST_CASE_METHOD(HeldUp, "one attempt, one delivery and one unroutable event are spoken of in the singular") {
+TEST_CASE_METHOD(HeldUp, "health messages use the singular for one attempt, one delivery and one unroutable event") {
   subscribe("audit");
   NewEvent once = make_event("once");
   once.topic = "stray";

@@ -48,8 +48,7 @@ TEST_CASE_METHOD(Idling, "the production preset lets an idle relay poll a databa
   CHECK(longest_look() == 1s);
 }
 
-TEST_CASE_METHOD(
-    Idling, "an idle relay does not poll more slowly without the rule, with its own interval, or without a server") {
+TEST_CASE_METHOD(Idling, "idle polling keeps its pace with idle-poll off, explicit intervals, or an embedded store") {
   set_rules({{"preset", "production"}});
   SECTION("no preset") { set_rules({{"preset", ""}}); }
   SECTION("the rule is off") { set_rules({{"idle-poll", "off"}}); }

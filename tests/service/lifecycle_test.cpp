@@ -22,7 +22,7 @@ class Serving : public ServiceFixture {
 
 }  // namespace
 
-TEST_CASE_METHOD(Serving, "a service that could not do its work is refused when it is made") {
+TEST_CASE_METHOD(Serving, "RelayService refuses a missing store, route or connector, and a route that is shadowed") {
   std::string expected;
   SECTION("no store") {
     options.stores.clear();
@@ -68,7 +68,7 @@ TEST_CASE_METHOD(Serving, "a service in the background logs why it has ended") {
   CHECK(log.count("the service has ended: the pipe is closed") == 1);
 }
 
-TEST_CASE_METHOD(Serving, "all who wait for a service get its report once it is stopped and its delivery is over") {
+TEST_CASE_METHOD(Serving, "after stop(), every wait() returns the report once the delivery in flight has ended") {
   Hold delivery;
   answer = [&](const Event&) {
     delivery.wait();
@@ -91,7 +91,7 @@ TEST_CASE_METHOD(Serving, "all who wait for a service get its report once it is 
   CHECK(log.count("the service has ended") == 0);
 }
 
-TEST_CASE_METHOD(Serving, "waiting for a service throws what has ended it") {
+TEST_CASE_METHOD(Serving, "RelayService::wait() rethrows the error that ended the service") {
   struct BrokenSource final : IEventSource {
     void run() override { throw TransportError("the queue was deleted"); }
     void stop() noexcept override {}
@@ -104,7 +104,7 @@ TEST_CASE_METHOD(Serving, "waiting for a service throws what has ended it") {
   CHECK(log.count("the service has ended: the queue was deleted") == 1);
 }
 
-TEST_CASE_METHOD(Serving, "a running service tells what its routes have done") {
+TEST_CASE_METHOD(Serving, "the status of a running service counts the events delivered so far") {
   append_numbered({"e1"});
   RelayService service(options, connectors);
   service.start();
@@ -134,7 +134,7 @@ TEST_CASE_METHOD(Serving, "a write-once drain that has updated all its rows logs
   CHECK(log.count("the next relay") == 0);
 }
 
-TEST_CASE_METHOD(Serving, "a run of dead events suggests retry_on=4xx only where that would help") {
+TEST_CASE_METHOD(Serving, "the warning about dead events suggests retry_on=4xx only for HTTP URLs that lack it") {
   const auto suggestions_for = [&](const std::string& url) {
     const int before = log.count("with retry_on=4xx in the URL");
     served().routes = {{.url = url}};
@@ -159,7 +159,7 @@ TEST_CASE_METHOD(Serving, "a relay without routes serves subscriptions, but is r
   CHECK(contains(refusal(), "relays have had the route 'order.*=test:' on this store"));
 }
 
-TEST_CASE_METHOD(Serving, "subscriptions cost one connection, and none while there are none") {
+TEST_CASE_METHOD(Serving, "a relay opens one extra store connection for subscriptions, and only if any exist") {
   const int for_routes = connections_of_a_drain();
   serve_subscriptions();
   CHECK(connections_of_a_drain() == for_routes);

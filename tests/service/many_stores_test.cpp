@@ -68,7 +68,7 @@ class TwoSlotTransport final : public ITransport, private ISender {
 
 }  // namespace
 
-TEST_CASE_METHOD(TwoStores, "several stores need names of their own, and can't share the positions of zmq+pub") {
+TEST_CASE_METHOD(TwoStores, "a multi-store service refuses empty or duplicate names and a shared zmq+pub route") {
   for (const char* name : {"", "a"}) {
     options.stores[1].name = name;
     CHECK(refusal() == "each of several stores needs a name of its own");
@@ -78,7 +78,7 @@ TEST_CASE_METHOD(TwoStores, "several stores need names of their own, and can't s
   CHECK(contains(refusal(), "is that of several stores"));
 }
 
-TEST_CASE_METHOD(TwoStores, "a shared destination that is gone for good ends the service, which says why") {
+TEST_CASE_METHOD(TwoStores, "a drain ends with the reason when a destination shared by stores closes permanently") {
   gone_for_good = "the pipe is closed";
   append_numbered({"a1"});
   CHECK(drain().summary.finished == "the pipe is closed");
@@ -107,7 +107,7 @@ TEST_CASE_METHOD(TwoStores,
   delivery.release();
 }
 
-TEST_CASE_METHOD(TwoStores, "stores share the slots of a route, so that one's hanging event does not hold the other") {
+TEST_CASE_METHOD(TwoStores, "stores share a route's concurrency limit, and one hanging event blocks no other store") {
   TwoSlotReceiver receiver;
   SharedLines lines;
   options.lease = kForever;
@@ -136,7 +136,7 @@ TEST_CASE_METHOD(TwoStores, "stores share the slots of a route, so that one's ha
   receiver.to_let_go = 1;
 }
 
-TEST_CASE_METHOD(TwoStores, "a drain goes back to a store that had to wait while another probed their destination") {
+TEST_CASE_METHOD(TwoStores, "a drain also finishes a store that waited while another store probed their destination") {
   append_numbered({"a1"});
   b.append_numbered({"b1"});
   Hold probe;

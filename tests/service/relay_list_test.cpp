@@ -80,7 +80,7 @@ TEST_CASE_METHOD(ServiceFixture, "services that take different event types may h
   CHECK(conflicts_with({}));
 }
 
-TEST_CASE_METHOD(WatchedStore, "leases are counted by their holders, over several pages") {
+TEST_CASE_METHOD(WatchedStore, "the relay list counts each relay's leases, even if they span several query pages") {
   REQUIRE(plain->append(make_events("e", 502)).size() == 502);
   REQUIRE(plain->claim(claim_request(501, "a")).events.size() == 501);
   REQUIRE(plain->claim(claim_request(1, "b")).events.size() == 1);
@@ -116,7 +116,7 @@ TEST_CASE_METHOD(ServiceFixture, "a relay warns once of each running relay that 
   CHECK(log.count("only rival has --write-once") == 1);
 }
 
-TEST_CASE_METHOD(ServiceFixture, "a relay never conflicts with itself, even if the list can't keep its pattern") {
+TEST_CASE_METHOD(ServiceFixture, "a relay whose route pattern is not valid UTF-8 reports no conflict with itself") {
   options.write_once = true;
   served().routes = {{RoutePattern::parse("*\xE9*"), "test:"}};
   RelayService service(options, connectors);

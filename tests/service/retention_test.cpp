@@ -138,7 +138,7 @@ TEST_CASE_METHOD(Cleaning, "an error of maintenance that repeats is recorded onc
   CHECK(recorded_after(1min) != first);
 }
 
-TEST_CASE_METHOD(Cleaning, "a full disk does not keep a purge from making room, but a store that is away does") {
+TEST_CASE_METHOD(Cleaning, "maintenance still purges on a full disk, but not if the store is unavailable") {
   care = &sql_care;
   finish_long_ago(1);
   calls.fail("write", ErrorCode::unavailable);
@@ -182,7 +182,7 @@ TEST_CASE_METHOD(Cleaning, "a retention that would delete too much, or that the 
   CHECK(refusal({.archive_after = 1h}) == "accepted");
 }
 
-TEST_CASE_METHOD(Cleaning, "maintenance that is turned off or waits for the end of a drain has no thread") {
+TEST_CASE_METHOD(Cleaning, "no maintenance thread starts if maintenance is off or deferred to the end of a drain") {
   const std::ptrdiff_t threads = count_threads();
   const BackgroundMaintenance off({retention, 0s}, watched, traits, no_log);
   const BackgroundMaintenance draining({retention}, watched, traits, no_log, true);
@@ -260,12 +260,12 @@ TEST_CASE_METHOD(Cleaning, "nothing is removed while the rules can't be read or 
   CHECK_FALSE(report.errors.empty());
 }
 
-TEST_CASE_METHOD(Cleaning, "a preset sets no purge where the application has made the table of events") {
+TEST_CASE_METHOD(Cleaning, "a preset does not set purge-after if the application created the outbox table") {
   plain->set_note(notes::kApplicationsOutbox, "yes");
   CHECK(change_rules(*plain, {{"preset", GENERATE("production", "device")}}).find("purge-after") == nullptr);
 }
 
-TEST_CASE_METHOD(Cleaning, "a preset's purge spares a table that turns out to be the application's, until confirmed") {
+TEST_CASE_METHOD(Cleaning, "a preset's purge-after spares an application's table until the user confirms it") {
   finish_long_ago(1);
   clock->advance(std::chrono::days{7});
   (void)change_rules(*plain, {{"preset", "production"}});
@@ -278,7 +278,7 @@ TEST_CASE_METHOD(Cleaning, "a preset's purge spares a table that turns out to be
   CHECK(janitor.pass().purged == 1);
 }
 
-TEST_CASE_METHOD(Cleaning, "warnings about writers are skipped if the user lacks the rights or there is no logger") {
+TEST_CASE_METHOD(Cleaning, "writer_findings() is empty without privileges, and logging the findings needs no logger") {
   care = &sql_care;
   CHECK(writer_findings(*store).size() == 1);
   CHECK_NOTHROW(log_writer_findings(*store, {}));

@@ -154,7 +154,7 @@ TEST_CASE_METHOD(Ruled, "the store's order rule overrides a service's, with a wa
   CHECK(log.count("asks for order=none, but the store's rule order=aggregate holds") == int{names_none});
 }
 
-TEST_CASE_METHOD(Ruled, "the store's order holds for a bare RelayRunner") {
+TEST_CASE_METHOD(Ruled, "a standalone RelayRunner obeys the store's rule order=aggregate") {
   change({{"order", "aggregate"}});
   append_failing_head();
   RunnerOptions runner;
@@ -251,7 +251,7 @@ TEST_CASE_METHOD(Ruled, "the batch size adapts to about a second's work, within 
   CHECK(sizes[sizes.size() - 2] == 10);
 }
 
-TEST_CASE_METHOD(Ruled, "a service's own batch replaces the store's") {
+TEST_CASE_METHOD(Ruled, "a batch size set on the service overrides the store's batch rule") {
   change({{"batch", "10..60"}});
   options.named = {"batch"};
   CHECK(batches_of_a_drain(250, [](std::size_t) { return Duration{1ms}; }) == std::vector<std::size_t>{100, 100, 50});
@@ -310,7 +310,7 @@ TEST_CASE_METHOD(Ruled, "an event that waits for a failing destination is not ov
   CHECK(delivered.count() == 0);
 }
 
-TEST_CASE_METHOD(Ruled, "a route is failing until no event that has failed is left") {
+TEST_CASE_METHOD(Ruled, "a route stops being reported as failing once all its failed events are cancelled") {
   traits = plain->store_traits();
   change({{"preset", "production"}});
   append_numbered({"A", "B", "C"});
@@ -326,7 +326,7 @@ TEST_CASE_METHOD(Ruled, "a route is failing until no event that has failed is le
   CHECK_FALSE(is_failing_after_a_run());
 }
 
-TEST_CASE_METHOD(Ruled, "a pause outlasts an edit of its route's pattern, and holds no other route") {
+TEST_CASE_METHOD(Ruled, "a route stays paused after its pattern is edited, and other routes keep delivering") {
   served().routes = {{RoutePattern::parse("order.*"), "test:"}, {RoutePattern::parse("bill.*"), "test:"}};
   (void)drain();
   (void)apply_command(*plain, {.names = {"order.*"}});

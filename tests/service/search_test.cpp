@@ -30,7 +30,7 @@ class Searching : public WatchedStore {
 
 }  // namespace
 
-TEST_CASE_METHOD(Searching, "a search looks into the payloads of the newest 10,000 events that its filter leaves") {
+TEST_CASE_METHOD(Searching, "a payload search covers only the newest 10,000 events that match the other filters") {
   std::vector<NewEvent> events = make_events("e", 10'001);
   for (const std::size_t at : {0U, 1U, 10'000U}) events[at].event_payload = R"({"customer":"Ada Lovelace"})";
   events[0].topic = "old";
@@ -50,7 +50,7 @@ TEST_CASE_METHOD(Searching, "a search for events accepts the statuses delivered 
   CHECK(found({{"status", "retrying"}}) == Numbers{"e2"});
 }
 
-TEST_CASE_METHOD(Searching, "a condition that is wrong is refused, and never finds all events or none") {
+TEST_CASE_METHOD(Searching, "an invalid search parameter is refused with a message that names the mistake") {
   record_routes({"order.*"});
   const std::pair<Parameters, const char*> refusals[] = {
       {{{"topik", "a"}}, "unknown parameter 'topik'; did you mean 'topic'?"},
@@ -84,7 +84,7 @@ TEST_CASE_METHOD(Searching, "a search for unroutable events is refused until a r
   CHECK(found({{"route", "invoice.*"}}).empty());
 }
 
-TEST_CASE_METHOD(Searching, "an aggregate is found whichever of its parts holds a slash, in a few queries") {
+TEST_CASE_METHOD(Searching, "a search by TYPE/ID finds an aggregate with a slash in either part, in a few queries") {
   NewEvent slashed_type = make_event("e1", "7");
   slashed_type.aggregate_type = "shop/ORDER";
   append(slashed_type);
@@ -96,7 +96,7 @@ TEST_CASE_METHOD(Searching, "an aggregate is found whichever of its parts holds 
   CHECK(found({{"aggregate", "a/b/c/d/e/f/g/h/i/j/k/l"}}).empty());
 }
 
-TEST_CASE_METHOD(Searching, "a search among a subscription's events goes by the state of its deliveries") {
+TEST_CASE_METHOD(Searching, "a search within a subscription filters by the delivery's status, not the event's") {
   subscribe("audit");
   subscribe("billing");
   append_numbered({"e1"});
@@ -109,7 +109,7 @@ TEST_CASE_METHOD(Searching, "a search among a subscription's events goes by the 
   CHECK(contains(refusal_of([&] { search.set_subscription(*store, "billing"); }), "can't be about another one"));
 }
 
-TEST_CASE_METHOD(Searching, "a scan of the store's events is left to the store, which need not load their rows") {
+TEST_CASE_METHOD(Searching, "scan_search() uses the store's own scan() instead of paged queries") {
   append_numbered({"e1", "e2"});
   scan_search(*store, {}, everything, visit_until(""));
   CHECK(visited == 2);
@@ -117,7 +117,7 @@ TEST_CASE_METHOD(Searching, "a scan of the store's events is left to the store, 
   CHECK(calls.count("query") == 0);
 }
 
-TEST_CASE_METHOD(Searching, "a scan of deliveries goes through all pages, and ends when the visitor says so") {
+TEST_CASE_METHOD(Searching, "scanning a subscription's deliveries covers all pages, and stops when the callback asks") {
   subscribe("audit");
   REQUIRE(plain->append(make_events("e", 501)).size() == 501);
   Subscriptions{*plain}.update();
@@ -127,7 +127,7 @@ TEST_CASE_METHOD(Searching, "a scan of deliveries goes through all pages, and en
   CHECK(visited == 2);
 }
 
-TEST_CASE_METHOD(Searching, "a store without a scan of its own is read in pages until the visitor has enough") {
+TEST_CASE_METHOD(Searching, "the default scan() queries page by page, and stops when the callback asks") {
   REQUIRE(plain->append(make_events("e", 501)).size() == 501);
   store->IEventQueries::scan({}, everything, visit_until(""));
   CHECK(visited == 501);

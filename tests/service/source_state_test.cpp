@@ -13,7 +13,7 @@ std::string listed_source(const std::string& members) { return R"(,"sources":[{"
 
 }  // namespace
 
-TEST_CASE_METHOD(ServiceFixture, "a store remembers a source that has read for it, until it is told to forget") {
+TEST_CASE_METHOD(ServiceFixture, "a source that has connected stays listed after it stops, until forget_source()") {
   served().sources = {idle_source(), idle_source([] { return SourceStatus{.name = "typo:", .trouble = "no host"}; })};
   (void)drain();
   const std::vector<SourceState> sources = read_sources(*plain);
@@ -68,7 +68,7 @@ TEST_CASE_METHOD(WatchedStore,
   CHECK(status() == "failing: no such topic");
 }
 
-TEST_CASE_METHOD(WatchedStore, "a source whose relay has crashed is unread since that relay was last seen") {
+TEST_CASE_METHOD(WatchedStore, "a source whose relay crashed is shown as not read since that relay was last seen") {
   plain->set_note("sources", R"({"in:":{}})");
   list_relay("relay-a", "*", listed_source(R"("trouble":"")"));
   clock->advance(1h);

@@ -319,7 +319,7 @@ TEST_CASE_METHOD(Succession,
   CHECK(log.count("has died, so its partitions are free") == 1);
 }
 
-TEST_CASE_METHOD(Succession, "a restarted relay says nothing of a dead predecessor that held no partitions") {
+TEST_CASE_METHOD(Succession, "a restarted relay logs no takeover if the crashed relay held no partitions") {
   const TempDir folder;
   traits.file = folder.path();
   options.write_once = GENERATE(false, true);

@@ -30,7 +30,7 @@ class SettingsFile {
 
 }  // namespace
 
-TEST_CASE_METHOD(SettingsFile, "a file of settings gives the same lines in each encoding") {
+TEST_CASE_METHOD(SettingsFile, "a settings file is read alike in UTF-8, UTF-8 with a BOM and UTF-16") {
   for (const std::string& bytes : {"# keys\n a \n\nb"s, "\xEF\xBB\xBF"s + "a\r\nb\r\n", "\xFF\xFE"s + "a\0\n\0b\0"s}) {
     write(bytes);
     CHECK(read_setting_lines(path, "--keys") == std::vector<std::string>{"a", "b"});
@@ -51,7 +51,7 @@ TEST_CASE_METHOD(SettingsFile, "a file that is no readable text is refused with 
   CHECK(refusal() == "': Is a directory");
 }
 
-TEST_CASE("an age is written in its two largest units") {
+TEST_CASE("format_age() prints only the two largest units, such as 3d4h") {
   const std::pair<Duration, const char*> ages[] = {
       {999ms, "0s"}, {5s, "5s"}, {12min + 5s, "12m5s"}, {1h + 5s, "1h"}, {76h + 30min + 1s, "3d4h"}};
   for (const auto& [age, text] : ages) CHECK(format_age(age) == text);

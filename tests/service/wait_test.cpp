@@ -30,7 +30,7 @@ TEST_CASE("after the clock is set back, leases and retries keep their length, an
   }
 }
 
-TEST_CASE("a clock change corrects no wait of an event that is finished, dead or due at once") {
+TEST_CASE("a clock change does not reschedule an event that is cancelled, dead or has no due time") {
   Event event;
   event.publish_status = Status::failed;
   event.update_time = kNow + 1h;
@@ -46,7 +46,7 @@ TEST_CASE("a clock change corrects no wait of an event that is finished, dead or
   CHECK_FALSE(length_if_ahead(event, kNow).has_value());
 }
 
-TEST_CASE("a future update_time is taken for local time only if a zone can explain it and the event is not leased") {
+TEST_CASE("a future update_time counts as local time only within a zone's offset and without a lease") {
   const auto is_local = [](Status status, Duration ahead) {
     return may_be_local_time({status, kNow + 1min, kNow + ahead, kNow - 2h, true}, kNow);
   };

@@ -26,7 +26,7 @@ TEST_CASE("each batch is acknowledged after its commit, and an empty one is not"
   CHECK(source.logged("kept as dead") == 0);
 }
 
-TEST_CASE("a source with a message count stops after the batch that reaches it") {
+TEST_CASE("a source with the count option stops after the batch that reaches that many messages") {
   const VirtualTime time;
   ScriptedSource source;
   source.options.count = 3;
@@ -36,7 +36,7 @@ TEST_CASE("a source with a message count stops after the batch that reaches it")
   CHECK(source.numbers() == Texts{"E1", "E2", "E3"});
 }
 
-TEST_CASE("a source connects again after an error of the broker, and a drain ends with it") {
+TEST_CASE("a broker error makes a running source reconnect, but makes a drain fail") {
   const VirtualTime time;
   ScriptedSource source;
   source.then({}, [&] {
@@ -59,7 +59,7 @@ TEST_CASE("a source connects again after an error of the broker, and a drain end
   CHECK(source.status().lost == 2);
 }
 
-TEST_CASE("a source is up once its broker is ready or gives messages, and says so once") {
+TEST_CASE("a source counts as connected once its broker is ready or sends messages, and logs that once") {
   const VirtualTime time;
   ScriptedSource source;
   source.broker.ready = false;
@@ -78,14 +78,14 @@ TEST_CASE("a source is up once its broker is ready or gives messages, and says s
   CHECK(source.logged("consuming scripted://") == 1);
 }
 
-TEST_CASE("a broker that is not ready is asked more often") {
+TEST_CASE("a source polls every 100 ms until its broker is ready, and then waits a second per poll") {
   const VirtualTime time;
   ScriptedSource source;
   source.take({});
   CHECK(source.broker.waits == std::vector<Duration>{std::chrono::milliseconds{100}, std::chrono::seconds{1}});
 }
 
-TEST_CASE("trouble with one topic is shown and logged once, and the others are taken") {
+TEST_CASE("a missing topic is shown in the status and logged once, while other messages are consumed") {
   const VirtualTime time;
   ScriptedSource source;
   source.broker.trouble = "a topic is missing";
@@ -113,7 +113,7 @@ TEST_CASE("lost messages are counted, logged and recorded in the store") {
   CHECK(losses[0].uncounted == 1);
 }
 
-TEST_CASE("the next run goes on at the checkpoint, which is written only when it changes") {
+TEST_CASE("a source resumes from its stored checkpoint, and writes the checkpoint only when it changes") {
   const VirtualTime time;
   ScriptedSource source;
   const std::string origin = store_origin(source.store());
@@ -128,7 +128,7 @@ TEST_CASE("the next run goes on at the checkpoint, which is written only when it
 /// Lets the broker be silent for as long as ends a drain.
 void be_silent() { std::this_thread::sleep_for(std::chrono::seconds{1}); }
 
-TEST_CASE("a second without messages ends a drain only if the broker is ready") {
+TEST_CASE("a drain ends after one second without messages, but only if the broker is ready") {
   const VirtualTime time;
   ScriptedSource silent;
   ScriptedSource troubled;

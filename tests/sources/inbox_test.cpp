@@ -16,7 +16,7 @@ void receive_into(ScriptedSource& source, std::vector<Texts>& batches) {
   };
 }
 
-TEST_CASE("an inbox passes each event on once, and stores none") {
+TEST_CASE("a source with an inbox calls the handler once per event, and stores no event") {
   const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source;
@@ -53,7 +53,7 @@ TEST_CASE("an inbox passes an event on again if its handler has failed") {
   CHECK(batches == std::vector<Texts>{{"E1"}});
 }
 
-TEST_CASE("a full store holds no messages back from an inbox") {
+TEST_CASE("a source with an inbox does not limit consuming when the store is full") {
   const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source("", "max_events=1");
@@ -63,7 +63,7 @@ TEST_CASE("a full store holds no messages back from an inbox") {
   CHECK(source.broker.room == SIZE_MAX);
 }
 
-TEST_CASE("an event beyond the store's limits is kept as dead, and not passed on") {
+TEST_CASE("a source with an inbox keeps an oversized event as dead, and does not call the handler for it") {
   const VirtualTime time;
   std::vector<Texts> batches;
   ScriptedSource source("", "max_payload=1000");

@@ -51,7 +51,7 @@ TEST_CASE_METHOD(ScriptedLog,
   CHECK(logged("the server is a replica") == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a source that is up to date keeps its connection, and leaves its events alone") {
+TEST_CASE_METHOD(ScriptedLog, "an idle log source that has caught up neither reconnects nor queries its store") {
   use_file();
   commit("E1");
   start();
@@ -67,7 +67,7 @@ TEST_CASE_METHOD(ScriptedLog, "a source that is up to date keeps its connection,
   }
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a stopping source confirms to the log how far its store has delivered") {
+TEST_CASE_METHOD(ScriptedLog, "a log source confirms its delivered position to the log when it stops") {
   use_file();
   commit("E1");
   start(2s);
@@ -106,7 +106,7 @@ TEST_CASE_METHOD(ScriptedLog, "a source whose store is locked while it connects 
   CHECK(calls["connect"] == 1);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "seeking without a position is refused") {
+TEST_CASE_METHOD(ScriptedLog, "seek_log() refuses an empty position without connecting") {
   CHECK_THROWS_AS(seek_log(*change_log, context, ""), ConfigError);
   CHECK(calls["connect"] == 0);
 }
@@ -140,7 +140,7 @@ TEST_CASE_METHOD(ScriptedLog,
   CHECK(calls["look_up"] == 0);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a log source records once that it has scheduled events, and only if it has some") {
+TEST_CASE_METHOD(ScriptedLog, "a log source writes its metadata entry for scheduled events once, at the first one") {
   use_file();
   const std::string noting = "set_note " + notes::named(notes::kSourcePlace, log_delays_name(kName));
   commit("E1");

@@ -101,7 +101,7 @@ TEST_CASE("a reconnecting reader resumes from the stored position only if anothe
   CHECK(positions.safe().position == "9");
 }
 
-TEST_CASE("deliveries are reported to the log until they have reached the saved position") {
+TEST_CASE("delivery progress is reported to the log every ten seconds until it reaches the saved position") {
   input::DurablePositions positions;
   CHECK_FALSE(positions.is_report_due(1h));
   positions.note_returned("1", 5, false);

@@ -95,7 +95,7 @@ TEST_CASE_METHOD(ScriptedLog,
   CHECK(confirmed == 0);
 }
 
-TEST_CASE_METHOD(ScriptedRows, "reading rows again leaves the events alone that a destination has refused") {
+TEST_CASE_METHOD(ScriptedRows, "rereading dead log rows skips events that a destination has rejected") {
   commit("E1");
   run();
   deliver(Command::reject);
@@ -177,7 +177,7 @@ TEST_CASE_METHOD(ScriptedRows, "a log row with its own event number never gets a
   CHECK_FALSE(store->find("E1").value().event_headers);
 }
 
-TEST_CASE_METHOD(ScriptedRows, "a dead row that is read again is recognized by its content, and gets no suffix") {
+TEST_CASE_METHOD(ScriptedRows, "rereading a dead log row stores its event once, with no suffix on its event number") {
   const std::string home = GENERATE("orders.1", "refunds.1");
   const bool is_read_meanwhile = GENERATE(false, true);
   commit_keyed("1", "orders.1");

@@ -83,7 +83,7 @@ TEST_CASE_METHOD(ScriptedLog, "deliveries wait for the log reader only in a long
   CHECK(source->allows_delivery() == !waits);
 }
 
-TEST_CASE_METHOD(ScriptedLog, "a store that keeps its events delivers them although the log is away") {
+TEST_CASE_METHOD(ScriptedLog, "a relay with a durable store keeps delivering while the log is unreachable") {
   use_file_of_unknown_kind();
   commit("E1");
   start();

@@ -141,8 +141,7 @@ class WithFullBuffer {
 
 }  // namespace
 
-TEST_CASE_METHOD(WithFullBuffer,
-                 "a log reader that was replaced drops its buffered events, and later resumes where the other ended") {
+TEST_CASE_METHOD(WithFullBuffer, "a log reader drops its buffer on a takeover, and resumes at the rival's position") {
   RelayService relay = new_relay();
   relay.start();
   REQUIRE(eventually([&] { return held() > 20; }));
@@ -169,7 +168,7 @@ TEST_CASE_METHOD(WithFullBuffer,
   expect_the_rest_from(10);
 }
 
-TEST_CASE_METHOD(WithFullBuffer, "a log that can't be reached holds back its own events, and no others") {
+TEST_CASE_METHOD(WithFullBuffer, "an unreachable log holds back events read from it, but not directly appended ones") {
   RelayService relay = new_relay();
   relay.start();
   REQUIRE(eventually([&] { return held() > 20; }));
@@ -220,7 +219,7 @@ TEST_CASE("a log source discards only its own buffered events, even if a subscri
   CHECK(store->find("other").value_or(Event{}).id == stored[1].id);
 }
 
-TEST_CASE_METHOD(WithFullBuffer, "an unreadable log row blocks nothing once another relay has passed it") {
+TEST_CASE_METHOD(WithFullBuffer, "an unreadable log row stops blocking once another relay has read past it") {
   log->rows.front().fields.emplace_back(LogRow::kFlaw, "a column is missing");
   takes = true;
   RelayService relay = new_relay();

@@ -13,7 +13,7 @@ IChangeLog::Settings settings_of_log(const std::string& rest) {
 }  // namespace
 
 // A source that got another name would lose its position.
-TEST_CASE("a log's source is named after its database, schema and table, or its slot") {
+TEST_CASE("a log source is named after its database, schema and table, or after the slot option") {
   CHECK(settings_of_log("Shop").name == "postgres:waybill_shop_biz_outbox_event");
   CHECK(settings_of_log("shop?table=debezium&schema=eu").name == "postgres:waybill_shop_eu_debezium");
   CHECK(settings_of_log("shop?table=outbox").name == "postgres:waybill_shop_outbox");
@@ -21,7 +21,7 @@ TEST_CASE("a log's source is named after its database, schema and table, or its 
   CHECK(open_log("mariadb://app@127.0.0.1/shop?table=outbox")->settings().name == "mysql:waybill_shop_outbox");
 }
 
-TEST_CASE("a slot's name has 56 plain characters at most, and a default that is cut to them stays distinct") {
+TEST_CASE("an invalid replication slot name is refused, and long default names are shortened uniquely") {
   const auto slot_of = [](const std::string& database) {
     return settings_of_log(database + "?table=outbox").name.substr(std::string_view("postgres:").size());
   };
@@ -35,7 +35,7 @@ TEST_CASE("a slot's name has 56 plain characters at most, and a default that is 
     CHECK_THROWS_AS(settings_of_log("shop?slot=" + slot), ConfigError);
 }
 
-TEST_CASE("a log takes its own options and those of a connection, and shows no password") {
+TEST_CASE("a log URL accepts log options, refuses store options, and is shown without its password") {
   const IChangeLog::Settings settings = settings_of_log("shop?in_flight=7&buffer=64KiB&timeout=3s");
   CHECK(settings.in_flight == 7);
   CHECK(settings.buffer == 65536);

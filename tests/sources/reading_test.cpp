@@ -46,7 +46,7 @@ TEST_CASE("a consumed CloudEvent keeps its id in each mode, whatever accept is s
   CHECK(source.dead().empty());
 }
 
-TEST_CASE("a CloudEvent gets its message's topic and key, and a plain event does not") {
+TEST_CASE("a consumed CloudEvent takes its topic and aggregate id from the message, unlike a plain event") {
   const VirtualTime time;
   ScriptedSource source;
   source.take({addressed_message(cloudevent_json("E1"), "orders", "4711"),
@@ -58,7 +58,7 @@ TEST_CASE("a CloudEvent gets its message's topic and key, and a plain event does
   CHECK_FALSE(events[1].topic);
 }
 
-TEST_CASE("a CloudEvent that comes again on another topic and with another key is a repetition") {
+TEST_CASE("a CloudEvent that is redelivered on another topic with another key counts as a duplicate") {
   const VirtualTime time;
   ScriptedSource source;
   source.then({addressed_message(cloudevent_json("E1"), "orders", "1")});
@@ -68,7 +68,7 @@ TEST_CASE("a CloudEvent that comes again on another topic and with another key i
   CHECK(source.dead().empty());
 }
 
-TEST_CASE("a plain message that comes again with other headers is a repetition, and with another body is not") {
+TEST_CASE("a redelivered Debezium message is a duplicate if only its headers differ, and dead if its body does") {
   const VirtualTime time;
   ScriptedSource source("accept=debezium");
   const auto sent = [](const char* run, const char* body) {
@@ -81,7 +81,7 @@ TEST_CASE("a plain message that comes again with other headers is a repetition, 
   CHECK(source.dead().size() == 1);
 }
 
-TEST_CASE("an event that differs from the stored one of its number is kept as dead") {
+TEST_CASE("a message that reuses a stored event's number with different content is kept as dead") {
   const VirtualTime time;
   const auto [first, second, column] = GENERATE(table<std::string, std::string, std::string>({
       {event_json("E1", "1"), event_json("E1", "2"), "event_payload"},
@@ -100,7 +100,7 @@ TEST_CASE("an event that differs from the stored one of its number is kept as de
   CHECK_FALSE(contains(dead[0].event_payload, "E0"));
 }
 
-TEST_CASE("two senders may use one number, and an event is never tried with the other sender's address") {
+TEST_CASE("two senders may use the same event number, and a conflict is checked against the right sender") {
   const VirtualTime time;
   ScriptedSource source;
   source.then({addressed_message(cloudevent_json("E1", "/shop"), "shop", "1")});
@@ -115,7 +115,7 @@ TEST_CASE("two senders may use one number, and an event is never tried with the 
   CHECK(topics == Texts{"stock"});
 }
 
-TEST_CASE("a message with good and faulty events gives the good ones, and is kept with its first fault") {
+TEST_CASE("a message's valid events are stored, and its invalid ones make it dead with the first error") {
   const VirtualTime time;
   const std::string first_fault = event_json("E2", "{}", R"(,"event_version":"many")");
   const std::string body = event_json("E1") + '\n' + first_fault + "\n{\"event_no\":\"E3\"}\n" + event_json("E4");
@@ -126,7 +126,7 @@ TEST_CASE("a message with good and faulty events gives the good ones, and is kep
   CHECK(contains(reason_for(first_fault), "event_version"));
 }
 
-TEST_CASE("a message without any event is kept as dead") {
+TEST_CASE("a message that holds an empty array of events is kept as dead") {
   const VirtualTime time;
   CHECK(reason_for("[]") == "the message is empty");
 }
@@ -160,7 +160,7 @@ TEST_CASE("equal messages without a position are separate events") {
   CHECK(source.numbers().size() == 3);
 }
 
-TEST_CASE("an unreadable message that comes again is kept once, if it has a position") {
+TEST_CASE("a redelivered unreadable message is kept as dead only once if it has a broker position") {
   const VirtualTime time;
   ScriptedSource source;
   source.take({message_with("a", "1"), message_with("a", "2")});

@@ -21,7 +21,7 @@ void keep_and_mend(ScriptedSource& source) {
   source.set_source_options("accept=any");
 }
 
-TEST_CASE("a dead message is stored readably where it fits, and a reread gives the same event as a new one") {
+TEST_CASE("a dead message keeps its body, and rereading it gives the same event as consuming it anew") {
   const VirtualTime time;
   const auto [body, member] = GENERATE(table<std::string, std::string>({
       {"plain text", R"("body":"plain text")"},
@@ -74,7 +74,7 @@ TEST_CASE("a dead message that was stored incompletely stays dead when it is rer
   CHECK(source.numbers().empty());
 }
 
-TEST_CASE("a message whose source was not recorded is read by any source, with the headers that are texts") {
+TEST_CASE("any source rereads a dead message with no recorded source, and keeps only its string headers") {
   const VirtualTime time;
   ScriptedSource source("accept=any");
   keep_as_dead(source, R"({"headers":{"tenant":"north","tries":123},"bytes":2,"body":"42"})");
@@ -93,7 +93,7 @@ TEST_CASE("the dead messages of another source are left alone") {
   CHECK(source.dead().size() == 1);
 }
 
-TEST_CASE("a reread cancels only the dead messages that now give events, and logs ten of the others") {
+TEST_CASE("a reread resolves only the dead messages that now parse, and logs at most ten that stay dead") {
   const VirtualTime time;
   ScriptedSource source;
   Messages messages(105, message_with("plain text"));
@@ -108,7 +108,7 @@ TEST_CASE("a reread cancels only the dead messages that now give events, and log
   CHECK(source.logged("stays dead: number={header.id}") == 10);
 }
 
-TEST_CASE("a message whose events the store takes only in parts is read again whole") {
+TEST_CASE("a reread stores all events of a dead message even if the store is full at the first try") {
   const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::invalid, SIZE_MAX);
@@ -118,7 +118,7 @@ TEST_CASE("a message whose events the store takes only in parts is read again wh
   CHECK(source.numbers() == Texts{"E1", "E2"});
 }
 
-TEST_CASE("reading again waits for a lock") {
+TEST_CASE("a reread of dead messages retries when the store is locked") {
   const VirtualTime time;
   ScriptedSource source;
   keep_and_mend(source);

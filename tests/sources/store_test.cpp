@@ -16,7 +16,7 @@ void refuse_event(ScriptedSource& source, const std::string& number, ErrorCode c
   };
 }
 
-TEST_CASE("a row that the store refuses costs no other event of its batch") {
+TEST_CASE("an event that the store refuses is kept as dead, and the rest of its batch is stored") {
   const VirtualTime time;
   const std::string refused = GENERATE(as<std::string>{}, "E1", "E7", "E10");
   ScriptedSource source;
@@ -91,7 +91,7 @@ TEST_CASE("a source waits for a store that is away before it has connected") {
   CHECK(source.broker.calls == Texts{"ack"});
 }
 
-TEST_CASE("the messages in hand are stored although the broker goes while the source waits for its store") {
+TEST_CASE("fetched messages are still stored if the broker disconnects while the store is locked") {
   const VirtualTime time;
   ScriptedSource source;
   source.fail("append", ErrorCode::busy);
@@ -194,7 +194,7 @@ TEST_CASE("a source tells its consumer how much room the store has, also while n
   CHECK(rooms == std::vector<std::size_t>{3, 1, 2});
 }
 
-TEST_CASE("a full store is named as the cause only when the broker holds messages back") {
+TEST_CASE("a source reports a full store only when the broker has messages waiting") {
   const VirtualTime time;
   ScriptedSource source("", "max_events=1");
   source.take(event_messages(1, 1));
@@ -245,7 +245,7 @@ TEST_CASE("a store decorator sees a source's appends, and no append for a batch 
   CHECK(appended == std::vector<std::size_t>{3});
 }
 
-TEST_CASE("a source refuses a store that does not last") {
+TEST_CASE("a source refuses to open on a store that can't keep dead messages") {
   const VirtualTime time;
   ScriptedSource source;
   // The memory store may be left out of a build, so a wrapper stands for a store that can't keep dead messages.

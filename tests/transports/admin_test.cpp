@@ -10,7 +10,7 @@
 
 namespace waybill::test {
 
-TEST_CASE("a program groups, retries, cancels and pauses for a route and a subscription alike") {
+TEST_CASE("the C++ admin API groups failures, retries, cancels and pauses for routes and subscriptions") {
   const Store store = init_store("memory:");
   const auto connection = store.connect();
   IEventRepository& events = *connection;

@@ -134,8 +134,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a duplicate confirmation for one message does
   CHECK(sent == Numbers{"a", "b"});
 }
 
-TEST_CASE_METHOD(AnsweringBroker,
-                 "a refused topic is blamed on the event only if the topic is built from its aggregate id") {
+TEST_CASE_METHOD(AnsweringBroker, "a missing topic is blamed on the event only if it is built from the aggregate id") {
   const bool is_of_aggregate = GENERATE(false, true);
   open(is_of_aggregate ? "{aggregate_id}" : "orders");
   on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
@@ -157,7 +156,7 @@ TEST_CASE_METHOD(AnsweringBroker,
   CHECK(sent.size() <= 3);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a relay remembers only so many of a broker's topics as down") {
+TEST_CASE_METHOD(AnsweringBroker, "the list of broker topics known to be down is bounded, and forgets old entries") {
   open("{event_type}?in_flight=1&timeout=1h");
   on_send = [this](const std::string& number) { answer(number, Receipt::Kind::no_topic); };
   // A message is repeated once, unless its topic is known to be down.
@@ -185,7 +184,7 @@ TEST_CASE_METHOD(AnsweringBroker,
   CHECK(connections == 1);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a slow name server fails the first try in time, and the next uses its connection") {
+TEST_CASE_METHOD(AnsweringBroker, "slow DNS times out the first delivery, and the next one reuses its connection") {
   on_connect = [] { std::this_thread::sleep_for(5s); };
   on_send = [this](const std::string& number) { answer(number); };
   open("orders?connect_timeout=3s");
@@ -228,7 +227,7 @@ TEST_CASE_METHOD(AnsweringBroker,
   CHECK(time_of([&] { CHECK(outcome_of("a").kind == Outcome::Kind::unavailable); }) >= 1s);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a message that a live broker holds back is sent once, however often it is tried") {
+TEST_CASE_METHOD(AnsweringBroker, "retries do not resend a message that a throttled or stalled broker still holds") {
   open("orders?timeout=1s");
   hold = GENERATE(brokers::Hold::quota, brokers::Hold::stall);
   const auto kind = hold == brokers::Hold::quota ? Outcome::Kind::not_attempted : Outcome::Kind::unavailable;
@@ -249,7 +248,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a message that a live broker holds back is se
   CHECK(connections == 1);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a message that the broker held back is sent again unless it is confirmed soon") {
+TEST_CASE_METHOD(AnsweringBroker, "a stalled message is resent after a refusal, a disconnect or a long silence") {
   open("orders?timeout=1s");
   hold = brokers::Hold::stall;
   add("a");
@@ -273,7 +272,7 @@ TEST_CASE_METHOD(AnsweringBroker, "a message that the broker held back is sent a
   CHECK(std::count(sent.begin(), sent.end(), "a") == 2);
 }
 
-TEST_CASE_METHOD(AnsweringBroker, "a message whose time is up on a slow link is not sent again") {
+TEST_CASE_METHOD(AnsweringBroker, "a message that runs out of time on a slow link is later confirmed, not resent") {
   open("orders?timeout=4s");
   add("a");
   add("b", "PAID", 2s);

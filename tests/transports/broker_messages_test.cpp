@@ -103,12 +103,12 @@ TEST_CASE("each host of a broker has its own port, or else the scheme's") {
   CHECK(hosts_of("kafka://a:7,b/orders") == "a:7 b:1 ");
 }
 
-TEST_CASE("a broker's options are listed once, however often they are asked for") {
+TEST_CASE("calling options_of() repeatedly does not duplicate a broker's options") {
   const std::size_t count = brokers::options_of(kWithTopics, Role::producer).size();
   CHECK(brokers::options_of(kWithTopics, Role::producer).size() == count);
 }
 
-TEST_CASE("each built-in broker is found by its schemes, and no other destination is examined as one") {
+TEST_CASE("each built-in broker is found by its URL schemes, and stdout: is not treated as a broker") {
   for (const brokers::Broker* broker : brokers::builtin_brokers()) {
     CHECK(&brokers::broker_of(Url::parse(std::string{broker->scheme} + "://broker.invalid/a")) == broker);
     CHECK(brokers::find_broker(broker->tls_scheme) == (broker->tls_scheme.empty() ? nullptr : broker));
@@ -117,7 +117,7 @@ TEST_CASE("each built-in broker is found by its schemes, and no other destinatio
   CHECK(durability_findings("stdout:").empty());
 }
 
-TEST_CASE("an event that gives no address is refused") {
+TEST_CASE("an event without a usable topic or routing key for the broker's URL is refused") {
   Event event = paid();
   event.topic = std::string("a\0b", 3);
   CHECK_THROWS_AS(message_of(event, "{topic}"), InvalidEvent);
@@ -130,7 +130,7 @@ TEST_CASE("an event that gives no address is refused") {
   CHECK_NOTHROW(schemes.check_address("exchanges://broker.invalid", event));
 }
 
-TEST_CASE("each mode gives a message of its own form") {
+TEST_CASE("the modes structured, minimal, debezium and debezium-json each produce their message format") {
   const Event event = paid();
   const Message structured = message_of(event, "orders?mode=structured");
   CHECK(contains(structured.body, R"("specversion":"1.0")"));
@@ -163,7 +163,7 @@ TEST_CASE("in Debezium JSON mode, a key is sent as a number only if its column a
   CHECK(message_of(event, "orders?mode=debezium-json").key == R"("7a")");
 }
 
-TEST_CASE("an event's own headers go along, unless a broker or a consumer would misread them") {
+TEST_CASE("an event's headers are sent with the message, except reserved or malformed ones") {
   const std::string left_out =
       GENERATE(as<std::string>{}, '"' + std::string(129, 'n') + R"(":1)", R"("two words":1)", R"("CC":"other")",
                R"("nothing":null)", R"("CE_contenttype":"a/b")", R"("id":"other")", R"("lines":"a\nb")");
@@ -180,13 +180,13 @@ TEST_CASE("a message is read as a binary-mode CloudEvent only if it has the head
   CHECK_FALSE(brokers::binary_event(kWithTopics.binding, {.body = "{}"}));
 }
 
-TEST_CASE("Debezium's record keeps a key or a value that no converter has written") {
+TEST_CASE("with accept=debezium, a key or id that is not valid JSON is taken literally") {
   const NewEvent event = read_as("accept=debezium", {.key = R"("7)", .headers = {{"id", " N1 "}}, .body = "{}"});
   CHECK(event.aggregate_id == R"("7)");
   CHECK(event.event_no == " N1 ");
 }
 
-TEST_CASE("a minimal message's id stays whole unless it has both a number and an origin") {
+TEST_CASE("with accept=minimal, an id header is split at the tilde only if it has a number and an origin") {
   for (const char* id : {"T1", "~site"}) CHECK(read_as("accept=minimal", {.headers = {{"id", id}}}).event_no == id);
 }
 
@@ -204,7 +204,7 @@ TEST_CASE("an event that Waybill sent without a topic does not get the broker's 
   CHECK_FALSE(event.topic);
 }
 
-TEST_CASE("an option for raw messages whose braces are not in pairs is refused as that") {
+TEST_CASE("a message mapping option with unbalanced braces is refused with that reason") {
   for (const std::string text : {"}key}", "{key{", "{key}{kind"})
     CHECK_THROWS_WITH(read_as("type=" + text, {}), Catch::Matchers::StartsWith("type: its braces are not in pairs"));
 }

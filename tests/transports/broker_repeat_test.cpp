@@ -84,7 +84,7 @@ TEST_CASE("a persistent broker error is treated as an outage, and its probes are
   CHECK(send_all(*transport, {"a1", "a2"}) == "++");
 }
 
-TEST_CASE("a message is repeated up to three times while the broker confirms others") {
+TEST_CASE("a refused message is resent up to three times while the broker confirms other messages") {
   const VirtualTime time;
   const std::vector<std::string> numbers{"a", "b1", "b2", "b3", "b4", "b5", "b6"};
   CHECK(send_all(*faltering({Fault::refusal, {{"a", 3}}}), numbers) == "+++++++");

@@ -60,7 +60,7 @@ TEST_CASE_METHOD(DeafPort, "an error of connecting names each host only if there
   CHECK_THROWS_WITH(connect(address + ',' + address), Catch::Matchers::StartsWith(address + ": can't connect"));
 }
 
-TEST_CASE_METHOD(DeafPort, "a broker whose settings can't be asked for is reported as not examined") {
+TEST_CASE_METHOD(DeafPort, "the durability check reports a broker as not examined if password_command fails") {
   for (const std::string scheme : {"kafka", "nats", "redis"}) {
     if (brokers::find_broker(scheme) == nullptr) continue;
     const auto findings = durability_findings(scheme + "://relay@" + address + "/orders?password_command=false");

@@ -198,7 +198,7 @@ TEST_CASE("a timeout on one topic pauses only that topic's endpoint") {
   CHECK(outcomes[2].kind == Outcome::Kind::not_attempted);
 }
 
-TEST_CASE("events that waited behind a silent topic go through a new connection") {
+TEST_CASE("after a timeout on one topic, waiting events for other topics are sent on a new connection") {
   const VirtualTime time;
   const std::vector events{destined(0, 0, "mute"), destined(1, 1, "fine")};
   const auto outcomes = whimsical("{event_type}?timeout=10ms&in_flight=1")->deliver(events, kAmple);
@@ -277,7 +277,7 @@ TEST_CASE("a connection that the broker closed while it was idle is no outage") 
   CHECK(scene().connections == 2);
 }
 
-TEST_CASE("the missing topic of one aggregate does not pause the others") {
+TEST_CASE("a missing per-aggregate topic fails only that aggregate's event, and other events are delivered") {
   const VirtualTime time;
   const std::vector events{destined(0, 0, "homeless"), destined(1, 2, "fine")};
   const auto outcomes = whimsical("{aggregate_id}?timeout=1m&in_flight=1")->deliver(events, kAmple);
@@ -332,7 +332,7 @@ TEST_CASE("an event survives conversion to each broker's message format and back
   }
 }
 
-TEST_CASE("only a broker's URL names several hosts, and only its secrets are hidden") {
+TEST_CASE("only broker URLs may list several hosts, and redacting them hides only the credentials") {
   for (const char* url : {"kafka://a:1,[::1]:2,c/{topic}?key={event_no}", "amqp://a,b:2/?routing_key={routing_key}"})
     CHECK(Url::parse(url).redacted() == url);
   CHECK(redact_url("kafka://u:hunter2@a:1,b:2/t") == "kafka://u:***@a:1,b:2/t");

@@ -225,7 +225,7 @@ TEST_CASE("confined: a malformed or too broad allow pattern is refused") {
   }
 }
 
-TEST_CASE("confined: programs and brokers are allowed only by their own names") {
+TEST_CASE("confined: exec:, stdout: and broker URLs need an explicit allow pattern, not just a wildcard") {
   for (const char* url : {"exec:/bin/cat", "stdout:", "handler:"}) CHECK_FALSE(refusal_by({"*"}, url).empty());
   for (const char* url : {"exec:/bin/cat /etc/hostname", "exec:/bin/catx", "exec:cat"})
     CHECK_FALSE(refusal_by({"exec:/bin/cat"}, url).empty());
@@ -237,7 +237,7 @@ TEST_CASE("confined: programs and brokers are allowed only by their own names") 
     CHECK_FALSE(allowed.refusal(Url::parse(url)).empty());
 }
 
-TEST_CASE("confined: no option of any scheme names a file, a proxy, a socket or a variable") {
+TEST_CASE("confined: URL options that name a file, proxy, socket or environment variable are refused") {
   const Globs others{"proxy", "env", "replay", "verify", "insecure", "client_id"};
   int refused = 0;
   for (const auto& [scheme, entry] : builtin_registry().entries())
@@ -251,7 +251,7 @@ TEST_CASE("confined: no option of any scheme names a file, a proxy, a socket or 
   CHECK(refused >= 17);
 }
 
-TEST_CASE("confined: the check refuses a URL that could not be opened") {
+TEST_CASE("confined: check_confined() refuses an invalid URL with the cause") {
   const auto [url, cause] = GENERATE(table<std::string, std::string>({
       {"htp://h.test", "unknown transport"},
       {"https://h.test?timeuot=1s", "did you mean"},
@@ -265,7 +265,7 @@ TEST_CASE("confined: the check refuses a URL that could not be opened") {
   CHECK_THROWS_WITH(check_confined(builtin_registry(), url, nullptr), Contains(cause));
 }
 
-TEST_CASE("confined: a name that leads to this machine is not connected to, and costs no attempt") {
+TEST_CASE("confined: a host name that resolves to loopback is not connected to, and uses up no attempt") {
   HttpServer server(take_it);
   // libcurl itself resolves the names under localhost.
   const std::string url = "http://hook.localhost:" + std::to_string(server.port()) + "/in";
@@ -297,7 +297,7 @@ TEST_CASE("confined: neither a redirect nor the environment's proxy takes a requ
   CHECK(deliver_one(*open_http(server.url())).kind == kDelivered);  // a route does use that proxy
 }
 
-TEST_CASE("confined: an event can't climb out of the allowed path") {
+TEST_CASE("confined: an event whose topic would escape the allowed URL path with ../ is rejected") {
   HttpServer server(take_it);
   std::vector<Event> events = sample_events(2);
   events[0].topic = "../admin";
@@ -314,7 +314,7 @@ TEST_CASE("confined: a program does not inherit the relay's variables") {
   CHECK_THAT(deliver_one(*confined_to({url}, url)).reason, Contains("status 1"));
 }
 
-TEST_CASE("a webhook is signed with the secrets from the program as well as those from the file") {
+TEST_CASE("a webhook is signed with the secrets of both OpenContext and sign_secret_file") {
   HttpServer server(take_it);
   const TempDir dir;
   const std::string secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";

@@ -29,7 +29,7 @@ void append_order_event(const Store& store, const std::string& number, const std
 
 }  // namespace
 
-TEST_CASE("a handler relay drains again and again, and retries in order") {
+TEST_CASE("a handler relay can be drained repeatedly, and keeps an aggregate in order across a retry") {
   const InVirtualTime time;
   const auto clock = std::make_shared<ManualClock>();
   const Store store = init_store("memory:", {.clock = clock, .log = {}});
@@ -50,7 +50,7 @@ TEST_CASE("a handler relay drains again and again, and retries in order") {
   CHECK(seen == "cab");
 }
 
-TEST_CASE("a handler relay leaves alone what its pattern does not match") {
+TEST_CASE("a handler relay leaves events outside its pattern pending") {
   const InVirtualTime time;
   const Store store = init_store("memory:");
   append_order_event(store, "handled", "1");
@@ -62,7 +62,7 @@ TEST_CASE("a handler relay leaves alone what its pattern does not match") {
   CHECK(store.connect()->stats({}).of(Status::pending) == 1);
 }
 
-TEST_CASE("a handler's outcome is recorded while the next handler runs, and one thread calls them") {
+TEST_CASE("a handler relay records outcomes while the next handler runs, and calls handlers on one thread") {
   const InVirtualTime time;
   const Store store = init_store("memory:");
   for (const char* number : {"quick", "slow", "last"}) append_order_event(store, number, number);
@@ -117,7 +117,7 @@ TEST_CASE("a relay's threads take none of the program's signals, and leave its o
   CHECK_FALSE(is_blocked(SIGTERM));
 }
 
-TEST_CASE("under the preset production, a type without a handler waits for an instance that has one") {
+TEST_CASE("with preset=production, an event without a handler stays pending until a handler is added") {
   const InVirtualTime time;
   const Store store = init_store("memory:?preset=production");
   append_order_event(store, "new", "1", "WRAPPED");
@@ -173,7 +173,7 @@ TEST_CASE("a handler relay that is used wrongly throws in the caller's thread") 
   CHECK_NOTHROW(relay.on("PACKED", ignore));
 }
 
-TEST_CASE("init_store creates tables and keeps events, open_store creates nothing") {
+TEST_CASE("init_store creates missing tables and keeps existing events, while open_store creates nothing") {
   CHECK_THROWS_AS(init_store("nosuch:x"), ConfigError);
   CHECK_THROWS_AS(init_store("memory://host"), ConfigError);
   append_order_event(init_store("memory:"), "a", "1");

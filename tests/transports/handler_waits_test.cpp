@@ -97,7 +97,7 @@ TEST_CASE("no wait that a handler asks for makes a busy loop or an overflow") {
   CHECK(wait_after(DependencyDown("down", Seconds{Limits::infinity()})) == 24h);
 }
 
-TEST_CASE("a dependency that is down pauses its type alone, and costs no attempt") {
+TEST_CASE("DependencyDown from a handler pauses only that event type, and uses up no attempt") {
   const bool is_plain = GENERATE(false, true);
   TestRelay relay;
   bool is_down = true;
@@ -114,7 +114,7 @@ TEST_CASE("a dependency that is down pauses its type alone, and costs no attempt
   CHECK(relay.run_for(10min) == 3);
 }
 
-TEST_CASE("one event that always says DependencyDown does not die, nor keep its type paused") {
+TEST_CASE("an event whose handler always throws DependencyDown neither becomes dead nor blocks its type") {
   TestRelay relay;
   relay.destination().pass_to(calling([](const Event& event) {
     if (event.event_no == "x") throw DependencyDown("no such mail server");

@@ -77,7 +77,7 @@ TEST_CASE("http: an answer is cut between characters") {
   CHECK(bed.reason("\xBD\xF0\xB6\xEE", "/?response_limit=3") == "金");
 }
 
-TEST_CASE("http: of an answer that repeats the payload only the match is masked") {
+TEST_CASE("http: payload values that a response echoes are masked in the fail reason, and other text is kept") {
   AnswerBed bed;
   const std::string payload =
       R"({"customer": "3fa85f64-5717-4562-b3fc", "shipping_address_line_2": "北京市朝阳区建国路",)"
@@ -97,7 +97,7 @@ TEST_CASE("http: of an answer that repeats the payload only the match is masked"
   CHECK(bed.reason(large + " is too long", "/", large) == "\"***\" is too long");
 }
 
-TEST_CASE("http: each secret is masked in an answer, also alone and where the answer is cut") {
+TEST_CASE("http: tokens, cookies and passwords that a response echoes are masked, even where it is truncated") {
   const TempDir dir;
   write_file(dir.path() / "token", "s3cret");
   write_file(dir.path() / "headers", "Cookie: id=c00kie-1; lang=en");
@@ -114,7 +114,7 @@ TEST_CASE("http: each secret is masked in an answer, also alone and where the an
   CHECK(bed.reason("Basic YW5uOnNlc2FtZQ== is ann:sesame") == "Basic *** is ann:***");
 }
 
-TEST_CASE("http: whatever stands around a secret in an answer, the reason is a short line without it") {
+TEST_CASE("http: for any response around a secret, the fail reason omits it and has at most 200 characters") {
   AnswerBed bed;
   check_property(
       "masked",
@@ -128,7 +128,7 @@ TEST_CASE("http: whatever stands around a secret in an answer, the reason is a s
       1, 50);
 }
 
-TEST_CASE("http: headers are filled in from the event, which can't add one, and no debug line has their values") {
+TEST_CASE("http: header placeholders are filled without header injection, and masked in the debug log") {
   HttpServer server([](const HttpRequest& request) {
     return http_reply(200, request.headers.at("x-request-id"),
                       "X-Request-Id: " + request.headers.at("x-request-id") + "\r\n");
@@ -186,7 +186,7 @@ TEST_CASE("http: a header file may override the transport's own headers, with a 
   CHECK_THAT(told, Contains("Idempotency-Key is") && !Contains("Host") && !Contains("hush"));
 }
 
-TEST_CASE("http: the values of its own options are shown, unless they are secrets") {
+TEST_CASE("http: a redacted URL hides only the values of query, header and bearer_token") {
   TransportRegistry transports{"transport"};
   register_builtin_transports(transports);
   for (const OptionSpec& spec : transports.entries().at("https").options) {

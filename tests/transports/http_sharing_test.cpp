@@ -56,7 +56,7 @@ TEST_CASE_METHOD(SharedPoller, "webhooks share a connection, and a hanging one d
   CHECK_FALSE(hanging.is_ready);
 }
 
-TEST_CASE_METHOD(SharedPoller, "a webhook does not reach a refused address over the connection of another") {
+TEST_CASE_METHOD(SharedPoller, "a webhook can't reach a forbidden address by reusing another webhook's connection") {
   REQUIRE(send(open(server.url("/trusted")), "E").kind == Outcome::Kind::delivered);
   OpenContext confined;
   confined.refuse_address = [](std::string_view address) { return std::string(address) + " is not allowed"; };
@@ -66,7 +66,7 @@ TEST_CASE_METHOD(SharedPoller, "a webhook does not reach a refused address over 
   CHECK(server.requests().size() == 1);
 }
 
-TEST_CASE_METHOD(SharedPoller, "a webhook whose certificates were replaced uses no connection of the old ones") {
+TEST_CASE_METHOD(SharedPoller, "a webhook opens a new connection after its ca_file has changed") {
   const TempDir folder{"sharing"};
   const std::string file = (folder.path() / "ca.pem").string();
   std::ofstream(file) << "old";

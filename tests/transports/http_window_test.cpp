@@ -51,7 +51,7 @@ TEST_CASE("a request that hangs holds up no other event of a route or a subscrip
   CHECK(connection->find("hangs").value().retry_count == 0);
 }
 
-TEST_CASE("the relay learns the timeout of a webhook whose URL names none") {
+TEST_CASE("a webhook URL without a timeout reports the default of ten seconds to the relay") {
   CHECK(open_http("http://127.0.0.1:9/")->window_sender()->timeout() == std::chrono::seconds{10});
 }
 

@@ -26,7 +26,7 @@ TEST_CASE("a message's offset, topic and key give its event's number, type and a
   CHECK(names_of(mapped("accept=any", {})) == "spare message message/message");
 }
 
-TEST_CASE("options take values from headers, the topic's levels and the body") {
+TEST_CASE("mapping placeholders take values from a message's headers, topic levels and JSON body") {
   const Message message{.topic = "plant/v1.2/pump7",
                         .headers = {{"X-Id", "old"}, {"x-id", "9"}},
                         .body = R"({"kind":"STOP","items":[{"n":1.50}],"none":null})"};
@@ -63,7 +63,7 @@ TEST_CASE("parts of a message that do not fit the event's columns are kept in it
   CHECK(event.event_headers == R"({"a":["1","2"],"b":"%FF","datacontenttype":"avro","partitionkey":")" + key + "\"}");
 }
 
-TEST_CASE("a minimal message has its number and its sender in a header, or at the end of its topic") {
+TEST_CASE("accept=minimal reads the event number and origin from the id header or the end of the topic") {
   const auto read = [](const Message& message) {
     const NewEvent event = mapped("accept=minimal", message);
     return names_of(event) + " from " + event.event_source + event.event_headers.value_or("");

@@ -20,7 +20,7 @@ struct Watched {
   HostHistory known{};
 };
 
-TEST_CASE("one Redis replica is not taken for two") {
+TEST_CASE("enough_replicas() is true only if at least the required number of Redis replicas is reached") {
   CHECK_FALSE(enough_replicas(0, 1));
   CHECK_FALSE(enough_replicas(1, 2));
   CHECK(enough_replicas(0, 0));
@@ -41,7 +41,7 @@ TEST_CASE("INFO tells which Redis replicas are online, and whether there were an
   CHECK_FALSE(read_primary("sync_full:1\r\n"));
 }
 
-TEST_CASE("a Redis primary that has lost a replica is trusted only after a failover would have ended") {
+TEST_CASE("a Redis primary that has lost a replica is distrusted for as long as a failover could take") {
   Watched host;
   const std::int64_t left = GENERATE(0, 1);
   CHECK(host.trusts(primary_with(2), seconds{0}));

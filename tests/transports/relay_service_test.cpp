@@ -115,7 +115,7 @@ TEST_CASE("a running service is listed with its routes and sources, obeys a paus
   CHECK(listed_relays(*store.connect()).empty());
 }
 
-TEST_CASE("a source that fails ends the service, whose run throws the error") {
+TEST_CASE("a failing source ends the service, and run() throws the source's error") {
   const InVirtualTime time;
   std::atomic<int> delivered{0};
   ServiceOptions options;
@@ -147,7 +147,7 @@ TEST_CASE("a service with only a source does not count as a running relay") {
   CHECK(read_health(*connection, count_store(*connection)).relays == 0);
 }
 
-TEST_CASE("a lost relay stays listed until a relay starts, whatever consumes meanwhile") {
+TEST_CASE("a crashed relay stays listed until another relay starts, even if a source-only service starts") {
   const Store store = init_store("memory:");
   store.connect()->set_note(
       "relays", R"([{"id":1,"owner":"gone","renewed":"2020-01-01T00:00:00Z","routes":[{"route":"*=stdout:"}]}])");
@@ -192,7 +192,7 @@ TEST_CASE("a service refuses wrong options before it starts anything") {
   CHECK(refusal({sound}, {.purge_after = Duration{0}}).find("must be above 0") != std::string::npos);
 }
 
-TEST_CASE("a handler relay obeys a pause, and does nothing else unasked") {
+TEST_CASE("a handler relay obeys pause and resume, and by default does no maintenance and logs nothing") {
   const InVirtualTime time;
   const Store store = init_store("memory:");
   REQUIRE(Subscriptions(*store.connect()).add({.name = "search", .to = "handler:"}));
@@ -222,7 +222,7 @@ TEST_CASE("a handler relay delivers from a custom store that keeps no metadata")
   CHECK(HandlerRelay(store, {.log = {}}).on("*", [](const Event&) {}).drain().total.delivered == 1);
 }
 
-TEST_CASE("a delivery policy reads back what was set, for a route as for a subscription") {
+TEST_CASE("delivery policy settings survive a round trip through a subscription, and can be cleared") {
   const std::array<std::string, 6> texts{"1s,5s", "100/s", "1s,5m", "10s", "cancel", "2h"};
   DeliveryPolicy policy;
   for (std::size_t at = 0; at < texts.size(); ++at) policy.set(DeliveryPolicy::kKeys[at], texts[at]);

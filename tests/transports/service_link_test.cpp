@@ -211,7 +211,7 @@ std::map<char, std::string> handle_by_chance(PlayedService& service, std::uint64
   return ran;
 }
 
-TEST_CASE("a service may ask to wait or say that its dependency is down, with any wait or none") {
+TEST_CASE("a handler service's 'later' and 'down' answers become outcomes, and odd delays are corrected") {
   using namespace std::chrono_literals;
   PlayedService service(1);
   const auto outcome_of = [&](const std::string& more) {
@@ -231,7 +231,7 @@ TEST_CASE("a service may ask to wait or say that its dependency is down, with an
   CHECK(sign_of(outcome_of(R"("of a later release")")) == '-');
 }
 
-TEST_CASE("the first success after a timeout shows the whole service as up, and later ones only their type") {
+TEST_CASE("a handler service's first success after a timeout clears its outage, later ones only their type's") {
   PlayedService service(1, std::chrono::milliseconds{20});
   CHECK(service.deliver({"A1"}).get() == "!");
   const EndpointFields of_silence = service.outcomes.at(0).endpoint;
@@ -316,7 +316,7 @@ TEST_CASE("a few events are spread over all free handlers, even after quick call
   }
 }
 
-TEST_CASE("a slow handler hands back the later events of its call, and the earlier ones are delivered") {
+TEST_CASE("events behind a slow handler move to a new call, and that call's earlier events are delivered") {
   PlayedService service{1};
   SteppedWindow window{service};
   window.lengthen_calls();
@@ -395,7 +395,7 @@ TEST_CASE("a timed-out handler's late success counts for the next attempt, but n
   CHECK(window.hear("call")["events"][0][0] == "A1");
 }
 
-TEST_CASE("a service that answers late still says which events of a call have succeeded") {
+TEST_CASE("events that a handler service confirms after the timeout are not sent to it again") {
   PlayedService service{1, std::chrono::milliseconds{200}};
   SteppedWindow window{service};
   window.lengthen_calls();

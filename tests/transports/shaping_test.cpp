@@ -58,7 +58,7 @@ std::string shaping_fault(const std::string& options) {
   }
 }
 
-TEST_CASE("shaping: fields picks members and changes no value") {
+TEST_CASE("shaping: the fields option keeps only the listed JSON members, with their values unchanged") {
   ShapeBed bed;
   const std::string payload = R"( {"n": 1.10, "big":123456789012345678901234567890, "t":"\u00e9é\/", "card":"x",
     "b":{"c":1e400 ,"d":2}, "items":[{"sku":"a","cost":1}, 7, {"cost":2}], "q\"":null} )";
@@ -73,7 +73,7 @@ TEST_CASE("shaping: fields picks members and changes no value") {
     CHECK_THAT(shaping_fault(std::string{"fields="} + list), Contains("names no member"));
 }
 
-TEST_CASE("shaping: a value is text within quotes and JSON outside of them") {
+TEST_CASE("shaping: a template inserts a value as escaped text inside quotes, and as JSON outside quotes") {
   ShapeBed bed;
   const std::string payload = R"({"s":"a\"b\n<{{topic}}>","n":1.10,"o":{"k":["v"]},"f":false,"z":null})";
   CHECK(bed.rendered(R"(["{{payload.s}}","{{{payload.s}}}",{{payload.s}}])", payload) ==
@@ -243,7 +243,7 @@ TEST_CASE("shaping: an event that can't be rendered is rejected only after its a
 }
 #endif
 
-TEST_CASE("shaping: other modes and other transports get the shaped payload") {
+TEST_CASE("shaping: fields and templates also apply to the structured and batch modes and to exec:") {
   ShapeBed bed;
   const std::string payload = R"({"a":1,"b":2})";
   CHECK_THAT(bed.body("mode=structured&fields=a", payload), Contains(R"("data":{"a":1})"));

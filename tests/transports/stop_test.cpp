@@ -66,7 +66,7 @@ using Counts = std::pair<std::uint64_t, std::uint64_t>;
 
 class StoppingHandlers : InVirtualTime, public StoppingService {};
 
-TEST_CASE_METHOD(StoppingHandlers, "a stop lets the running handler end, records it, and begins no other") {
+TEST_CASE_METHOD(StoppingHandlers, "a stop waits for the running handler, records its outcome, and starts no other") {
   options.shutdown_deadline = kForever;
   serve("handler:");
   CHECK(eventually([&] { return handled == 3; }));
@@ -77,8 +77,7 @@ TEST_CASE_METHOD(StoppingHandlers, "a stop lets the running handler end, records
   CHECK(delivered_and_free() == Counts{3, 2});
 }
 
-TEST_CASE_METHOD(StoppingHandlers,
-                 "a handler that outlasts the stop keeps its event leased, and is recorded in the end") {
+TEST_CASE_METHOD(StoppingHandlers, "a handler running past the shutdown deadline keeps its lease, and is recorded") {
   serve("handler:");
   CHECK(eventually([&] { return handled == 3 && delivered_and_free().first == 2; }));
   service->stop();

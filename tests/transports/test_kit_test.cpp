@@ -28,7 +28,7 @@ Times times_of(TestRelay& relay) {
 
 }  // namespace
 
-TEST_CASE("the test kit retries at the policy's exact times, and only as far as its clock has gone") {
+TEST_CASE("the test kit retries at the policy's exact times, and not before its fake clock reaches them") {
   TestRelay relay({.retry = RetryPolicy::parse("1m,1h")});
   relay.destination().fail_next(2);
   CHECK(relay.append(paid("a")).status == AppendStatus::inserted);
@@ -174,7 +174,7 @@ TEST_CASE("the test kit refuses invalid options, times and events") {
   CHECK_THROWS_AS(relay.append(paid("")), InvalidEvent);
 }
 
-TEST_CASE("the test kit makes each attempt at its time, however the time is cut into runs") {
+TEST_CASE("the test kit makes each attempt at its due time, however the time is split among run_for() calls") {
   check_property("attempts are made when they are due", [] {
     TestRelay relay({.retry = RetryPolicy::parse("7s"), .batch = *rc::gen::inRange<std::size_t>(1, 5)});
     std::map<std::string, int> failures;

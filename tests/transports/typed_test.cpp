@@ -80,7 +80,7 @@ Order parsed_with(const std::string& pointer, const std::string& value) {
 
 }  // namespace
 
-TEST_CASE("a struct comes back as it was written") {
+TEST_CASE("a struct survives a round trip through its JSON payload") {
   const Order other{"Bob", INT64_MAX, 0, {}, {}, {}, {1e-9F, 3e38F}, {"a", "ü"}, Speed::usual, {"Y"}, {1, 2}};
   for (const Order& order : {Order{}, other}) CHECK(parse_payload<Order>(payload_of(order)) == order);
   CHECK(parsed_with("/unknown", "1") == Order{});
@@ -89,7 +89,7 @@ TEST_CASE("a struct comes back as it was written") {
   CHECK(waybill::new_event("p", {"A", "1"}, Ping{}) == waybill::new_event("p", {"A", "1"}, "PING", "{}"));
 }
 
-TEST_CASE("a payload that does not fit names its field") {
+TEST_CASE("a payload that does not match the struct is refused with the name of the wrong field") {
   const std::vector<std::array<std::string, 3>> cases{
       {"", "[]", "the payload must be an object, but is an array"},
       {"/customer", "", "'customer' is missing"},
@@ -161,7 +161,7 @@ TEST_CASE("a field with a default may be missing, and a time may have any offset
   CHECK_THROWS_WITH(with_time("2400-01-01T00:00:00Z"), Catch::Matchers::Contains("'at' is too far"));
 }
 
-TEST_CASE("a subscriber's functions each get their own type") {
+TEST_CASE("a subscriber dispatches each event to the callback registered for its type") {
   std::vector<std::string> seen;
   SubscriberCallbacks callbacks;
   callbacks.event = [&](const ReceivedEvent&) { seen.emplace_back("other"); };

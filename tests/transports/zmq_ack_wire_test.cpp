@@ -164,7 +164,7 @@ TEST_CASE("an acknowledgement counts only for sequence numbers of the batch in f
   CHECK(batch.get() == "+--+");
 }
 
-TEST_CASE("one subscriber's acknowledgements do not stand for another's") {
+TEST_CASE("an event is delivered only when both subscribers that it needs have acknowledged it") {
   const bool quorum = GENERATE(false, true);
   AckBed bed(quorum ? WireTexts{} : WireTexts{"a", "b"}, quorum ? 2 : 0, never_resent());
   BareMember a(bed, "a");
@@ -250,7 +250,7 @@ TEST_CASE("a subscriber gets the events of several aggregates in the store's ord
   CHECK(a.numbers() == WireTexts{"1", "2", "3", "4", "5"});
 }
 
-TEST_CASE("too few subscribers for the quorum cost no attempt, and a name has 1 to 64 bytes") {
+TEST_CASE("too few subscribers for the quorum count as an outage, and names must have 1 to 64 bytes") {
   AckBed bed({}, 2);
   BareMember a(bed, std::string(64, 'a'));
   CHECK(a.welcomes == 1);
@@ -322,7 +322,7 @@ class BareRelay : public BareSocket {
   }
 };
 
-TEST_CASE_METHOD(BareRelay, "a range of acknowledgements spans no gap and no change of epoch") {
+TEST_CASE_METHOD(BareRelay, "a subscriber acks exactly the received events, across gaps and epoch changes") {
   // Many of each: a range also ends when it has waited for some milliseconds.
   for (int first = 1; first < 80; first += 4) {
     send_event("x", first);
@@ -380,7 +380,7 @@ TEST_CASE_METHOD(BareRelay, "an event that a subscriber failed to persist is not
   CHECK(acknowledged == Acks{"x2"});
 }
 
-TEST_CASE_METHOD(BareRelay, "a subscriber that was stopped takes no more") {
+TEST_CASE_METHOD(BareRelay, "a subscriber that is stopped in its callback receives no further event") {
   callbacks.event = [this](const ReceivedEvent&) { subscriber->stop(); };
   subscriber = make_subscriber("zmq+ack+" + endpoint, options, callbacks);
   run_until([&] { return identities.size() == 2; });
@@ -390,7 +390,7 @@ TEST_CASE_METHOD(BareRelay, "a subscriber that was stopped takes no more") {
   CHECK(subscriber->stats().received == 1);
 }
 
-TEST_CASE_METHOD(BareRelay, "a subscriber that acknowledges has a short name and no topics") {
+TEST_CASE_METHOD(BareRelay, "a zmq+ack subscriber refuses a name over 64 bytes and a topic filter") {
   options.name.assign(65, 'a');
   CHECK_THROWS_AS(make_subscriber("zmq+ack+" + endpoint, options, callbacks), ConfigError);
   options.name.pop_back();

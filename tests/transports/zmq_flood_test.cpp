@@ -164,7 +164,7 @@ class FloodedRelay {
   AckBed ack{{"a"}};
 };
 
-TEST_CASE("peers that leave heartbeats behind many messages do not abort the relay") {
+TEST_CASE("peers that send many messages and pings and then disconnect do not crash the relay") {
   FloodedRelay relay;
   relay.hold_up_replays();
   for (const std::string socket : {"pub", "replay", "ack"})
@@ -175,7 +175,7 @@ TEST_CASE("peers that leave heartbeats behind many messages do not abort the rel
   relay.check_serves();
 }
 
-TEST_CASE("a publisher that leaves heartbeats behind many messages does not abort a busy subscriber") {
+TEST_CASE("a publisher that sends many messages and pings and then disconnects does not crash a subscriber") {
   const TempDir folder{"waybill-zmq"};
   const std::string path = (folder.path() / "pub").string();
   const int listening = WirePeer::socket_at(path, ::bind);
@@ -294,7 +294,7 @@ TEST_CASE("many heartbeats and small messages do not trigger the limit on a mess
   CHECK(peer.hears("last"));
 }
 
-TEST_CASE("an encrypted message of too many frames is cut off, too") {
+TEST_CASE("a CURVE client is disconnected when a message of many small frames exceeds the size limit") {
   PublisherBed bed;
   const CurveKeys server = make_curve_keys();
   const CurveKeys own = make_curve_keys();
@@ -329,7 +329,7 @@ TEST_CASE("repeated replay requests do not bypass the limit on unread data") {
   CHECK(heap.look() <= 24 * kMebibyte);
 }
 
-TEST_CASE("more connections than the relay may open files wait, and do not abort it") {
+TEST_CASE("a relay that nears its open file limit from many connections logs that and keeps serving") {
   FloodedRelay relay;
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_NOFILE, &before) == 0);

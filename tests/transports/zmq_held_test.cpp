@@ -7,7 +7,7 @@
 namespace waybill::test {
 namespace {
 
-TEST_CASE("a publisher has an overtaken event claimed again, so that its replay position is not in the past") {
+TEST_CASE("a publisher asks to reclaim a held-back event only if a later event was published before it") {
   PublisherBed bed;
   for (const bool overtaken : {false, true}) {
     std::vector events{sample_event("bad", "A", "{"), sample_event("held", "A")};

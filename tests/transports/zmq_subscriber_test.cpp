@@ -20,7 +20,7 @@ int loop_until(Subscriber& subscriber, const std::function<bool()>& is_done) {
   return calls;
 }
 
-TEST_CASE("an event loop gets replayed and live events through one descriptor, which is quiet afterwards") {
+TEST_CASE("a subscriber's descriptor signals replayed and live events to an event loop, then goes quiet") {
   PublisherBed bed;
   bed.publish("old", 1, 3000);
   Reader reader(bed.url(), from_start());
@@ -32,7 +32,7 @@ TEST_CASE("an event loop gets replayed and live events through one descriptor, w
   CHECK(eventually([&] { return reader.subscriber().poll(Duration{0}) == 0 && ::poll(&item, 1, 100) == 0; }));
 }
 
-TEST_CASE("an event loop serves zmq+ack, also after its function has thrown") {
+TEST_CASE("a zmq+ack subscriber in an event loop keeps working after its callback has thrown") {
   AckBed bed({"a"});
   SubscriberOptions options;
   options.name = "a";
@@ -65,7 +65,7 @@ TEST_CASE("a state file lets a subscriber go on where it has stopped") {
   }
 }
 
-TEST_CASE("a subscriber that lacks the replay socket's path says so, and gets what it can") {
+TEST_CASE("a subscriber that can't reach the replay socket logs that, and still gets live events") {
   PublisherBed bed;
   bed.publish("old", 1, 1);
   std::filesystem::rename(bed.path("replay"), bed.path("moved"));
@@ -89,7 +89,7 @@ TEST_CASE("a subscriber that lacks the replay socket's path says so, and gets wh
   CHECK(waiting.events.empty());
 }
 
-TEST_CASE("socket_mode opens both sockets to another user") {
+TEST_CASE("socket_mode sets the file permissions of both the pub and the replay socket") {
   PublisherBed bed;
   bed.options.socket_mode = 0666;
   bed.restart();

@@ -61,7 +61,7 @@ TEST_CASE_METHOD(BinlogCase, "binlog: a purged file is not taken for divergence,
   CHECK(verdict() == FileMatch::needs_gtids);
 }
 
-TEST_CASE_METHOD(BinlogCase, "binlog: a position of version 0.2 may be of any MariaDB server") {
+TEST_CASE_METHOD(BinlogCase, "binlog: a position from version 0.2, without a server id, is checked by its file") {
   position = {};
   uuid.clear();
   place.has_gtids = true;

@@ -107,7 +107,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a MySQL transaction gets its GTID and 
   CHECK(gtids() == kServerUuid + std::string(":3-4"));
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: a GTID may have a tag") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a MySQL tagged GTID is parsed, and an invalid tag is refused") {
   const std::string front = hex("02 78 00 00 00 02 00020406080a0c0e10121416181a1c1e 04");
   const auto name_of = [&](const std::string& number, const std::string& tag) {
     write(42, front + number + hex("06") + little(2 * tag.size(), 1) + tag);
@@ -122,7 +122,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a GTID may have a tag") {
   for (const char* tag : {"", "a,b"}) CHECK_THAT(refusal([&] { name_of(hex("0c"), tag); }), Contains("no valid tag"));
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: transactions without GTIDs differ by file, offset or time") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: without GTIDs, a transaction is identified by its file, offset and time") {
   const auto next_name = [&] {
     name_transaction(0);
     query("BEGIN");
@@ -256,7 +256,7 @@ TEST_CASE_METHOD(ScriptedBinlog,
   CHECK(parser->place().offset == offset);
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: statements on the table are reported, and end a transaction of their own") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: ALTER and LOAD DATA on the outbox are reported, and ALTER is a transaction") {
   begin(1, kStandalone);
   query("ALTER TABLE outbox ADD note TEXT", GENERATE(2U, 165U));
   CHECK(read() == "(alters)");
@@ -376,7 +376,7 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: rows within MySQL's compressed transac
   SECTION("of another method") { CHECK_THAT(refused("01", events), Contains("unknown method")); }
 }
 
-TEST_CASE_METHOD(ScriptedBinlog, "binlog: a cut event, and rows outside of a transaction, are refused") {
+TEST_CASE_METHOD(ScriptedBinlog, "binlog: a truncated event and rows outside a transaction are refused") {
   insert("a");
   query("INSERT INTO outbox VALUES (1)");
   for (int event = 0; event < 3; ++event)

@@ -128,7 +128,7 @@ TEST_CASE("binlog: dates and times are read with each number of digits behind th
   check_value("13 06", "time(6)", hex("800001 0f423f"), "00:00:01.999999");
 }
 
-TEST_CASE("binlog: texts and bytes have a length of the size that their column needs") {
+TEST_CASE("binlog: string and binary columns are decoded with the length prefix of their type") {
   check_value("0f ff00", "varchar(255)", hex("02") + "ab", "ab");
   check_value("0f 0001", "varchar(64)", hex("0200") + "ab", "ab");
   check_value("fe feff", "char(255)", hex("02") + "ab", "ab");
@@ -204,7 +204,7 @@ TEST_CASE("binlog: each kind of scalar in MySQL's binary JSON is shown as JSON")
   check_json(hex("0f fc 02 ff00"), R"("base64:type252:/wA=")");
 }
 
-TEST_CASE("binlog: objects and arrays of binary JSON hold short values in place, and others at an offset") {
+TEST_CASE("binlog: binary JSON objects and arrays are decoded, and malformed ones are refused") {
   const std::string array = hex("0300 1100 04 0100 06 ffff 07 0d00 ffffffff");
   check_json(hex("02") + array, "[true, 65535, -1]");
   check_json(hex("02 0000 0400"), "[]");

@@ -21,7 +21,7 @@ TEST_CASE("binlog: GTIDs join into the same ranges in whatever order they come")
   } while (std::next_permutation(numbers.begin(), numbers.end()));
 }
 
-TEST_CASE("binlog: a set of GTIDs is read as the servers show it, and sent as MySQL takes it") {
+TEST_CASE("binlog: a GTID set is parsed from MySQL's and MariaDB's text, and encoded for MySQL's protocol") {
   using mysql::GtidSet;
   const std::string uuid = kServerUuid;
   const std::string other = "ffffffff-0405-0607-0809-0a0b0c0d0e0f";
@@ -44,7 +44,7 @@ TEST_CASE("binlog: a set of GTIDs is read as the servers show it, and sent as My
   CHECK(domains.text() == "0-1-10,1-2-21,12-1-30");
 }
 
-TEST_CASE("log: a position that an earlier run has stored is read, and written the same") {
+TEST_CASE("log: the stored text of a position is parsed and written back unchanged") {
   const std::string at = "gtid 0-1-10 4000000000 1700000000 my log.000007";
   const mysql::BinlogPlace place = mysql::BinlogPlace::parse(at);
   CHECK(place.has_gtids);
