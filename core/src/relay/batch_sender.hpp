@@ -1,5 +1,6 @@
 #pragma once
-// Lets a Window use a transport that only implements ITransport::deliver().
+// Adapts a transport that only takes whole batches (ITransport::deliver()) to ISender, the interface through which a
+// Window, the buffer of claimed events, has its events sent.
 
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"

@@ -1,5 +1,6 @@
-// Implements ITransport::deliver() for a transport that has a sender, by running the sender on a temporary Window until
-// every event has an outcome.
+// Implements the blocking call ITransport::deliver() for a transport that has an ISender, which sends events one by one
+// and has several in flight. It puts the batch into a temporary Window (the buffer that hands out events in their
+// order), and runs the sender until every event has an outcome.
 
 #include <set>
 #include <utility>

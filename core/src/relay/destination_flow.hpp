@@ -1,5 +1,7 @@
 #pragma once
-// A destination has one FlowControl for the whole, and one for each of its endpoints if it has several.
+// Flow control (flow_control.hpp) for a destination that may have several endpoints, such as one URL for each topic.
+// There is one FlowControl for the whole destination and one for each endpoint. A "window" is a worker's buffer of
+// claimed events (window.hpp).
 
 #include <map>
 

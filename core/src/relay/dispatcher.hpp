@@ -1,5 +1,6 @@
 #pragma once
-// The part of a relay between the store and the routes.
+// The part of a relay between the store and the routes. Each route has a "window", its buffer of claimed events, and a
+// "gate", its flow control and rate limit. A "settlement" is the change to record in the store for an outcome.
 
 #include <deque>
 
@@ -95,7 +96,7 @@ class Dispatcher {
   std::deque<RouteWindow> windows_;        ///< There is one for each route.
   std::vector<RouteWindow*> own_windows_;  ///< See windows().
   bool is_async_{false};                   ///< Another thread runs the sender.
-  std::size_t first_route_rotation_{0};    ///< The turn decides which route's batch goes first.
+  std::size_t first_route_rotation_{0};    ///< Rises with each claim, and picks the route that goes first.
 };
 
 }  // namespace waybill

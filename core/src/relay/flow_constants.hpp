@@ -1,5 +1,7 @@
 #pragma once
-// The constants of FlowControl, each with its reason.
+// The tuning constants of FlowControl, each with its reason; the top of flow_control.hpp explains the rules. A
+// "refusal" is an answer such as 429 that costs no attempt, a "probe" is an event sent to find out whether an endpoint
+// works again, and a "round" is the group of events that is tried after a pause.
 
 #include <cstddef>
 #include <cstdint>

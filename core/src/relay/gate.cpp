@@ -1,5 +1,6 @@
-// Implements Gate and LockedGate; gate_state.hpp explains both. The methods that the relay itself does not use are in
-// compat/gate_views.cpp.
+// Implements Gate, which decides how many events a worker may claim for a destination, from its flow control, its rate
+// limit and its pauses. A worker gets that number as a Gate::Pass, and reports the outcomes afterwards. gate_state.hpp
+// has the state and explains LockedGate. Methods that the relay itself does not use are in compat/gate_views.cpp.
 
 #include <algorithm>
 

@@ -1,5 +1,6 @@
 #pragma once
-// Turns the outcomes of deliveries into settlements, which are the changes to be recorded in the store.
+// Turns the outcomes of deliveries into settlements, which are the changes to be recorded in the store: success, a
+// retry, a dead event, or a release. The route's "gate" is its flow control and rate limit (gate_state.hpp).
 
 #include "relay/window.hpp"
 #include "waybill/relay.hpp"

@@ -1,4 +1,6 @@
-// The rules that all kinds of leases share, above all how a lease is corrected after a step of the store's clock.
+// The rules that all kinds of leases share. A lease ends at a time of the store's clock, so setting that clock (a
+// "step") would make it expire early or last too long. StepDetector finds steps by comparing the clock with a steady
+// one, and Lease::corrected() moves a lease so that it survives them. See docs/concepts/clocks.md.
 
 #include "waybill/detail/lease.hpp"
 

@@ -1,5 +1,7 @@
-// Keeps a relay's gates and the store's record of outages (outage_note.hpp) in step, in both directions. So a restart
-// forgets no run of failures, and a destination that stays down is paused for all relays.
+// Shares what a relay knows of failing destinations with the other relays of its store. It keeps the relay's gates (the
+// flow control of each destination) and the store's record of outages (the "note", outage_note.hpp) in step, in both
+// directions. So a destination that stays down is paused for all relays, and a restart forgets no "run", which is the
+// series of failures since a destination's last delivery.
 
 #include <algorithm>
 #include <unordered_map>
@@ -259,7 +261,6 @@ void OutageWatch::Impl::warn(const std::exception& error) {
 }
 
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
-  // The end of a run waits for the store only if there is an outage to write about.
   const auto has_run = [](const WatchedDestination& one) {
     const LockedGate gate(*one.gate);
     return gate.settings().probing.while_failing && !lasting_failure_runs(gate, false).empty();

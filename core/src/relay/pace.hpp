@@ -1,5 +1,6 @@
 #pragma once
-// Measures how long a destination's deliveries take, so that a window can claim about a second's work.
+// Measures how long a destination's deliveries take, so that a worker can claim about a second's work at a time. A
+// "slot" is room for one delivery in flight.
 
 #include <algorithm>
 #include <cmath>

@@ -1,12 +1,12 @@
 // One step of a relay, which is the only part of a route's delivery that claims and settles events in the store.
 //
-//     store --claim--> Dispatcher --> Window --> transport
-//     store <-settle-- Judge <------- Window <-- outcome
+//     events:   store --claim--> Dispatcher --> Window --> transport
+//     outcomes: transport --> Window --> `Judge` --settle--> store
 //
 // Relay::step() collects the outcomes that are due, recovers expired leases, and then records the outcomes and claims
-// further events in one call of the store. The Gate says how many events a claim may take, the Window which of them may
-// be sent, and the Judge what each outcome means for its event. For what happens after a failure, such as an HTTP 429,
-// read the top of flow_control.hpp.
+// further events in one call of the store. The Gate (flow control and rate limit) says how many events a claim may
+// take, the Window (the buffer of claimed events) which of them may be sent, and `Judge` what each outcome
+// means for its event. For what happens after a failure, such as an HTTP 429, read the top of flow_control.hpp.
 //
 // An outcome stays in memory until the store has answered for it, so an error of the store loses none. A crash does
 // lose them: the leases then expire, and the events are delivered again.

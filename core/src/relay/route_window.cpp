@@ -196,7 +196,7 @@ void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
                  route_.name + " hangs for " + hanging_delivery_->name + ": " + hanging_delivery_->error);
 }
 
-// The average of Pace takes seconds to forget quick deliveries. Other relays would wait for the partitions meanwhile,
+// The moving average takes seconds to forget quick deliveries. Other relays would wait for the partitions meanwhile,
 // so a window whose slots all hang counts as slow without it.
 std::optional<Duration> RouteWindow::time_when_busy_slots_count_as_slow(const WindowLoad& load) const {
   if (load.under_way < sender().slots) return std::nullopt;

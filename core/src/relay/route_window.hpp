@@ -1,5 +1,7 @@
 #pragma once
-// Connects one route's Window to its transport and its gate.
+// Connects one route's Window (its buffer of claimed events) to its transport and its gate (its flow control and rate
+// limit). A "slot" is room for one delivery in flight, a "follower" is an event that waits behind an earlier one of its
+// aggregate, and to "give back" an event is to return it to the store unsent.
 
 #include "relay/batch_sender.hpp"
 #include "relay/stop_request.hpp"

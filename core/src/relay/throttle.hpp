@@ -1,5 +1,6 @@
 #pragma once
-// Applies a gate's flow control to the deliveries of one window.
+// Applies a route's flow control (flow_control.hpp) to each single delivery out of a Window, the buffer of events that
+// a worker has already claimed.
 
 #include <atomic>
 #include <map>

@@ -44,8 +44,7 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
     Timestamp first;
     Timestamp last;
     /// The number of its events that were skipped by the last series of closely following claims.
-    std::int64_t in_last_scan{
-        0};  ///< So many of its events were passed over by claims that followed each other closely.
+    std::int64_t in_last_scan{0};
     std::size_t claims_since{0};  ///< The number of claims since it was last skipped.
     bool waits{false};            ///< It has been reported as waiting.
   };

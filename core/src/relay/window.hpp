@@ -1,6 +1,7 @@
 #pragma once
-// A window holds the events of one destination from their claim until their outcomes are taken to be recorded.
-// docs/contributing/architecture.md lists its sizes and time limits.
+// A window is the buffer between the store and the transport of one destination. It holds events from their claim until
+// their outcomes are taken to be recorded, and hands them to the sender whenever that has a free "slot", which is room
+// for one delivery in flight. docs/contributing/architecture.md lists its sizes and time limits.
 
 #include <condition_variable>
 #include <deque>

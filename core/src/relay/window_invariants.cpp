@@ -1,5 +1,6 @@
-// Recounts a window from its events. All decisions to claim and to record rest on counts and links that are kept up to
-// date step by step, and a wrong one would otherwise show much later, as a relay that stands still.
+// Checks the invariants of a Window (the buffer of claimed events) by recounting its events. All decisions to claim and
+// to record rest on counts and links that are updated incrementally, and a wrong one would otherwise show much later,
+// as a relay that stands still.
 
 #include <algorithm>
 

@@ -1,5 +1,6 @@
 #pragma once
-// Decides when a window claims more events, and when its outcomes are recorded. Both are functions of its counts alone.
+// Decides when a window (a worker's buffer of claimed events, window.hpp) claims more events, and when its outcomes are
+// recorded in the store. Both decisions are pure functions of the window's counts and limits.
 //
 // Claims and commits are cheapest in large batches, but waiting for a large batch leaves slots idle and outcomes
 // unrecorded. The functions here weigh one against the other.

@@ -1,4 +1,6 @@
-// Implements Runner (runner.hpp), and the public RelayRunner on top of it.
+// Implements Runner, which runs each worker of a relay on a thread of its own: it repeats the worker's steps (claim,
+// deliver, record), waits when there is no work, backs off after errors, and ends on a stop or when a drain is
+// complete. runner.hpp names the classes that help with that. The public RelayRunner at the end only forwards to it.
 
 #include "waybill/relay_runner.hpp"
 

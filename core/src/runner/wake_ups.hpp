@@ -10,8 +10,8 @@ namespace waybill {
 /// Decides which idle worker watches the store, and when the others must claim again. Thread-compatible.
 ///
 /// Watching costs the store queries, so only one worker does it, and the others sleep. Two things end their sleep:
-/// - a commit that the watcher has seen. It wakes the workers that hear commits, since only those can claim;
-/// - an alarm, which wakes all. It stands for a change that no commit announces, such as a route that was resumed.
+/// - a commit that the watcher has seen. It wakes only the workers that are able to claim;
+/// - raise_alarm(), which wakes all. It is for a change that no commit announces, such as a resumed route.
 ///
 /// Both are counted, so that a worker also notices those that came before it began to wait.
 class WakeUps {
@@ -35,7 +35,7 @@ class WakeUps {
     return alarm_count_ != one.alarms_seen || (one.wakes_on_commits && commit_count_ != one.commits_seen);
   }
 
-  /// Makes the worker the watcher if there is none, or if it hears commits and the watcher does not. Returns whether
+  /// Makes the worker the watcher if there is none, or if it wakes on commits and the watcher does not. Returns whether
   /// it is the watcher now.
   [[nodiscard]] bool try_to_watch(const Sleeper& one) noexcept {
     if (!watcher_ || (one.wakes_on_commits && !watcher_->wakes_on_commits)) watcher_ = one;

@@ -1,5 +1,6 @@
 #pragma once
-// Tracks one store's view of the routes that it shares with other stores.
+// In a service with several stores, routes to the same destination share one gate (its flow control and rate limit).
+// This file tracks, for one of the stores, whether such a route still has events and whether its destination is down.
 
 #include <memory>
 #include <mutex>

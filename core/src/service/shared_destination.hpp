@@ -1,5 +1,7 @@
 #pragma once
-// Lets several stores of one service deliver to the same destination within one set of limits.
+// Lets several stores of one service deliver to the same destination within one set of limits. It works like a fair
+// semaphore: a "turn" is a permit to deliver one batch, and a "slot" is a permit for one delivery of a transport that
+// sends events one by one. The route's "gate" is its flow control and rate limit.
 
 #include <condition_variable>
 #include <cstdint>
@@ -28,7 +30,7 @@ class SharedDestination {
  public:
   using Open = std::function<std::unique_ptr<ITransport>()>;
 
-  /// A delivery waits for its turn for `patience` at most; then its events go back to the store, untried.
+  /// A delivery waits for its turn for `max_wait` at most; then its events go back to the store, untried.
   SharedDestination(const RouteOptions& route, unsigned workers, Duration max_wait);
 
   /// Returns whether that route has the same pattern, URL and limits as this one.

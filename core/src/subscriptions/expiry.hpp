@@ -1,5 +1,6 @@
 #pragma once
-// Ends the deliveries that have waited longer than their subscription's max_age.
+// Ends the deliveries that have waited longer than their subscription's max_age, without sending them. A delivery is
+// one event on its way to one subscription.
 
 #include "transaction.hpp"
 

@@ -56,7 +56,7 @@ class FanOutWriter {
 };
 
 /// One call of fan_out(). It gathers the ids to look at, reads as many events and marks as fit into one transaction,
-/// works out an Item for each, and then writes all changes together.
+/// works out an EventPlan for each, and then writes all changes together.
 class FanOut {
  public:
   FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), ids_(ids) {}

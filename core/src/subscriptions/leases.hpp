@@ -1,5 +1,7 @@
 #pragma once
-// Takes, refills, settles and ends the leases on deliveries, for many subscriptions within one transaction.
+// Claims deliveries to subscriptions under a lease, and records their outcomes, for many subscriptions within one
+// transaction. A "held" delivery is one that has failed or must wait (queue.hpp), and a subscription's "window" is its
+// buffer of claimed events.
 //
 // Deliveries that succeed at once share all their SQL statements, whichever subscriptions they are for. Deliveries that
 // fail or are held need a few statements for each subscription. One transaction therefore serves only a few

@@ -1,5 +1,6 @@
 #pragma once
-// Schedules a relay's scans (scans.hpp). All times are those of the relay's stopwatch.
+// Decides when a relay runs the next step of a background scan (scans.hpp), which searches the store for events that
+// the subscriptions would otherwise miss. All times are those of the relay's stopwatch, a monotonic clock.
 
 #include <utility>
 

@@ -1,6 +1,7 @@
 #pragma once
-// Scans find the event ids that fan_out() must look at but would not find by itself, because they are neither after the
-// tail nor listed as changed. Such events come from late commits and from changes with plain SQL.
+// Background scans for the events that fan-out (fan_out.hpp) would miss. By itself, fan_out() looks only at events that
+// are listed as changed or come after the "tail", the id up to which it has read. That misses late commits and changes
+// with plain SQL. A "mark" is the record that an event has been fanned out.
 //
 // All scans have the same interface. step() reads a bounded part of the store within a read transaction, and adds ids
 // to `found`. It returns false at the end of the scan, and the next call starts over. has_next_page() returns whether

@@ -1,5 +1,6 @@
 #pragma once
-// How the subscriptions of the SenderLoop share its connections.
+// Webhook subscriptions normally deliver on one event loop (SenderLoop), which has a limited number of
+// connections. This file decides how many of them each subscription may use.
 
 #include <algorithm>
 #include <cstddef>

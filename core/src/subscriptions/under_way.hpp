@@ -1,5 +1,6 @@
 #pragma once
-// What a claim must skip while a subscription has deliveries in flight.
+// Keeps a claim for a subscription from taking deliveries that are already in flight, or that would overtake one. A
+// delivery is "queued" until it fails or must wait, and is then "held" with a due time (queue.hpp).
 
 #include <unordered_map>
 #include <unordered_set>

@@ -1,5 +1,6 @@
 #pragma once
-// A worker connects a relay to one subscription's destination, and remembers when that subscription has work.
+// A relay's state for one subscription: when it next has work, its gate (flow control and rate limit), and its
+// dispatcher, which buffers the claimed events and runs the transport.
 
 #include "records.hpp"
 #include "sender_loop.hpp"

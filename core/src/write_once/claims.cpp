@@ -1,4 +1,5 @@
-// The half of write_once::Connection that hands events to the relay. Each call of claim() goes one of two ways:
+// The half of write_once::Connection that hands events to the relay. A write-once relay "chooses" new events by only
+// reading them, where a "usual" claim updates their rows (connection.hpp). Each call of claim() goes one of two ways:
 // - Without a partition lease, or while the relay must claim, exchange_as_usual() passes the call on to the store.
 // - Otherwise claim_in_held_partitions() alternates between choosing new events, which writes nothing, and a real claim
 //   that is restricted to "timed" events, which are retries and delayed events.

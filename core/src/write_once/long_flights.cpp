@@ -1,6 +1,7 @@
-// The part of write_once::Connection that deals with slow deliveries. An unclaimed event in flight is protected only by
-// the partition lease, so it keeps the whole partition from other relays. Claiming its row afterwards ends that
-// dependence.
+// The part of write_once::Connection that deals with slow deliveries; a "flight" is the time from reading an event to
+// recording its outcome. A write-once relay sends new events without claiming their rows, so only its lease on the
+// partition protects such an event, and the whole partition is kept from other relays until the delivery ends. For a
+// long flight the row is therefore claimed after all, which lets the relay give up the partition.
 
 #include "write_once/connection.hpp"
 #include "write_once/late_cancels.hpp"

@@ -1,4 +1,6 @@
-// The half of write_once::Connection that records outcomes. What happens to an unclaimed event depends on its outcome:
+// The half of write_once::Connection that records outcomes. A write-once relay sends new events without claiming their
+// rows (connection.hpp), and may note successes in a "delivery record" before it updates the rows
+// (delivery_record.hpp). What happens to such an unclaimed event depends on its outcome:
 // - A success is written to the row, or to a delivery record while the relay is behind or the row is locked.
 // - A plain release needs no write, because the row was never changed.
 // - For a failure or a postponement, the row is claimed first, and the store then settles it as usual.

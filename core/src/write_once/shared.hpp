@@ -1,5 +1,6 @@
 #pragma once
-// The state that all connections of a write-once relay share.
+// The state that all connections of a write-once relay share. Such a relay delivers new events without claiming their
+// rows (connection.hpp); a "usual" claim is one that does update the rows.
 
 #include <mutex>
 
