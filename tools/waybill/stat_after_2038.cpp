@@ -1,6 +1,7 @@
-// For shared libraries on 32-bit ARM that were built with a time_t of 32 bits, as Debian 12's SQLite and libstdc++ are.
-// glibc fails their stat() of any file that was touched after January 2038, so that no store would open. These take its
-// place with the kernel's calls of the same layout, which cut the times instead. Our own code calls the 64-bit ones.
+// Keeps stat() working after January 2038 for shared libraries on 32-bit ARM that were built with a 32-bit time_t, as
+// Debian 12's SQLite and libstdc++ are. glibc fails their stat() of any file with a later time, so no store would open.
+// These replacements make the system calls directly, which fill the same struct and truncate the times instead.
+// Waybill's own code calls the functions with 64-bit times.
 
 #include <sys/syscall.h>
 #include <unistd.h>

@@ -1,5 +1,7 @@
 #pragma once
-// The state that all benchmarks ("measures") of one run of `waybill bench` share.
+// The state that all benchmarks ("measures") of one run of `waybill bench` share. Most compare two sides: Waybill
+// ("ours") and a hand-written outbox loop ("naive"). A benchmark is repeated in rounds, and the median is reported.
+// Within a round the sides alternate in short turns.
 
 #include <filesystem>
 #include <map>
@@ -15,7 +17,9 @@
 
 namespace waybill::bench {
 
-/// The numbers of events, rows and seconds that the measures use.
+/// The numbers of events, rows and seconds that the benchmarks use. `finished` to `future` are the rows of each RowKind
+/// in a table with a long history. `blocked` counts the aggregates whose first event has failed, and `followers` the
+/// later events that wait behind it.
 struct Sizes {
   std::size_t chunks{10};  ///< The turns that each side gets in a round.
   std::size_t append_1{200};
@@ -55,7 +59,8 @@ struct Round {
   std::optional<Effort> naive;
 };
 
-/// Files with a long history, built on first use. They have finished rows, and optionally unfinished ones.
+/// The stores of the two sides. Those that history_of() builds on first use have many finished rows, and optionally
+/// unfinished ones.
 struct History {
   std::filesystem::path ours;
   std::filesystem::path naive;

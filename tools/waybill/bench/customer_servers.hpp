@@ -1,6 +1,7 @@
 #pragma once
-// The two servers of the measure `customers`. Each runs on one thread of a child process, whatever the number of its
-// connections, and tells what it has seen through memory that it shares with its parent.
+// The two helper servers of the benchmark `customers`: a webhook receiver, and a proxy that counts SQL statements. Each
+// runs on one thread of a child process, whatever the number of its connections, and reports its counts through memory
+// that it shares with its parent.
 
 #include <array>
 #include <atomic>

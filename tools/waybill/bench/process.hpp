@@ -39,7 +39,7 @@ inline constexpr std::chrono::seconds kChildTimeout{300};
 /// Sleeps, and throws Interrupted when a signal came.
 void pause_for(std::chrono::microseconds length);
 
-/// Memory that forked children share. Shared<T> puts a T in it, which must have only atomics and plain data.
+/// Memory that forked children share. `Shared` puts a T in it, which must have only atomics and plain data.
 class SharedMemory {
  public:
   explicit SharedMemory(std::size_t size);

@@ -46,10 +46,10 @@ class Server {
   virtual void create_baseline(const File& file) const = 0;
   [[nodiscard]] virtual std::unique_ptr<Loop> open_baseline(const File& file) const = 0;
   void fill(const File& file, const FillRows& rows) const;
-  /// Waits for the server to write out what was loaded. A real table grows its history over weeks, so its claims do
-  /// not compete with that.
+  /// Waits for the server to finish the background work that a bulk load causes: MySQL flushes its dirty pages, and
+  /// PostgreSQL vacuums. A real table grows its history over weeks, so its claims do not compete with that work.
   virtual void rest(const File& file) const = 0;
-  /// Rests, and returns all CPU seconds of the server so far, or nullopt if its processes can't be read here.
+  /// Calls rest(), and returns all CPU seconds of the server so far, or nullopt if its processes can't be read here.
   [[nodiscard]] virtual std::optional<double> cpu_at_rest(const File& file) const = 0;
   /// Opens a snapshot that lasts as long as the result.
   [[nodiscard]] virtual std::shared_ptr<void> hold_snapshot(const File& file) const = 0;

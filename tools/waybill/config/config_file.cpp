@@ -400,7 +400,9 @@ std::vector<ListedStore> ConfigFile::read_stores() const {
   return stores;
 }
 
-/// An operator's shell lacks the service's secrets. A verb that only names routes falls back on those in the store.
+/// Returns whether this verb uses the key. An operator's shell lacks the variables with the service's secrets, so an
+/// unset one must not fail a verb that has no need of it. A verb that only names routes falls back on those in the
+/// store.
 bool needs_key(const Verb& verb, const CLI::App& app, std::string_view section, std::string_view key) {
   const bool delivers = verb.name == "relay" || verb.name == "serve";
   const bool is_of_store = section.empty() || section == kStoreSection;

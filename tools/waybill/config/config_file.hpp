@@ -1,6 +1,7 @@
 #pragma once
-// `--config waybill.toml`: keys are the long names of flags, at top level or in a table named like the verb; [table]
-// describes a table of the user's, each [[route]] where events go, each [[store]] one store of several.
+// Reads the TOML file of `--config`. Its keys are the long names of flags, either at the top level or in a table named
+// like the subcommand ("verb"). [table] describes an existing outbox table, each [[route]] says where events go, and
+// each [[store]] is one of several stores.
 
 #include <span>
 #include <string>

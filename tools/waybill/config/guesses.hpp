@@ -1,6 +1,7 @@
 #pragma once
-// Says what somebody probably meant by a word that the command does not take. A guess is only ever told, and never
-// acted on. Each function returns an empty text if it has no guess, as all do in the device program.
+// "Did you mean" hints for the error messages about unknown subcommands, flags, keys and URL schemes. A hint is only
+// printed, and never acted on. Each function returns an empty text if it has no hint, as all do in the small build for
+// devices (WAYBILL_SMALL).
 
 #include <string>
 #include <string_view>

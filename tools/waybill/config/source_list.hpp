@@ -1,5 +1,6 @@
 #pragma once
-// The sources of a store, as the command line or the configuration file names them.
+// Finds the sources that the command line or the configuration file names for a store. A source is a broker's topic or
+// queue, or a database's log (binlog or WAL), whose messages are read and stored as events.
 
 #include <span>
 

@@ -1,5 +1,5 @@
 #pragma once
-// `${NAME}` in the texts of a configuration file.
+// Expands `${NAME}` in the string values of a configuration file, from environment variables or an env-file.
 
 #include <functional>
 #include <string>
@@ -10,7 +10,8 @@
 
 namespace waybill::cli {
 
-/// Takes a key with the name of its section: that of a verb, `store` for a [[store]], or none at the top level.
+/// Returns whether the running subcommand uses this key, so that an unset variable in its value is an error. The
+/// section is a subcommand's name, `store` for a [[store]], or empty at the top level.
 using IsNeeded = std::function<bool(std::string_view section, std::string_view key)>;
 
 /// If the file says `expand-env = true`, replaces each `${NAME}` and `${NAME:-default}` in its texts by the

@@ -25,8 +25,8 @@ namespace {
 /// Wrappers such as timeout(1) send one signal twice: to the process, and to its group.
 constexpr std::chrono::milliseconds kSameSignal{50};
 
-/// Safe in a signal handler. Nothing is lost by it: what a store that hangs did not take back has a lease that runs
-/// out.
+/// Ends the process in two seconds. It is safe in a signal handler, and loses no event: claims that could not be
+/// released to a hanging store expire with their lease.
 void end_process_soon() {
   std::signal(SIGALRM, [](int) { ::_exit(0); });
   std::signal(SIGINT, SIG_IGN);  // a third one must not put the end off
@@ -73,7 +73,8 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
   if (error) std::rethrow_exception(error);
 }
 
-// Nobody waits for signals any more, but requests or the store may still take long.
+// From here on no thread waits for signals, but the shutdown may still hang on requests or on the store. So a handler
+// takes over the second Ctrl-C.
 void Daemon::leave_signals() const {
   if (next_action_ != NextAction::end || is_stop_forced_) return;
   std::signal(SIGINT, [](int) { end_process_soon(); });
@@ -118,7 +119,8 @@ void Daemon::await_signal() {
   }
 }
 
-// Not waited for: it may hang on a database that does not answer, and SIGTERM must not.
+// The check runs in a child process that is not waited for, because it may hang on a database that does not answer, and
+// SIGTERM must still be handled meanwhile.
 void Daemon::begin_config_check() {
   cancel_config_check();
   changed_settings_ = changed_settings();

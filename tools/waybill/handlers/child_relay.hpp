@@ -1,5 +1,7 @@
 #pragma once
-// `waybill relay --handlers`: the relay as the child of a service whose handlers it calls.
+// `waybill relay --handlers`. An application (the "service") that uses Waybill's package for Java, Python, Node.js or
+// Go starts the relay as its child process. The relay delivers events by calling the application's handler functions
+// over its standard input and output. See docs/contributing/handlers.md.
 
 #include "relay/relay_job.hpp"
 

@@ -1,5 +1,6 @@
 #pragma once
-// The first message of a service that runs this relay for its handlers: docs/contributing/handlers.md.
+// The first message that an application (the "service") sends to the relay which it has started as its child process.
+// It names the store, and the event types that the application has handlers for. See docs/contributing/handlers.md.
 
 #include <string>
 #include <string_view>

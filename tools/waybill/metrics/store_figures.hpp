@@ -1,5 +1,6 @@
 #pragma once
-// StoreFigures counts a store's events in the background, so that metrics and the dashboard can answer at once.
+// A cache of a store's statistics ("figures"). Counting the events of a large store takes long, so StoreFigures does it
+// in the background, and metrics and the dashboard answer at once from the last result.
 
 #include <condition_variable>
 #include <functional>
@@ -46,7 +47,8 @@ class StoreFigures {
   enum class Memory { none, store };
   /// Is called whenever the figures are saved, to save more. It may throw StorageError.
   using Keep = std::function<void(IEventRepository&, const Figures&)>;
-  /// Returns the status of the process's service. Counts slow down with its pace, unless somebody asks for latest().
+  /// Returns the status of the relay in this process. While that relay is idle and polls less often, the store is
+  /// counted less often too, unless somebody calls latest().
   using OwnStatus = std::function<StoreStatus()>;
   StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, Keep keep = {},
                std::vector<std::string> expected_sources = {}, OwnStatus own = {});
@@ -58,7 +60,7 @@ class StoreFigures {
   /// Waits up to `patience` for the first count, and returns nullptr if there is none by then. If counts have slowed
   /// down, it waits a moment for a new one.
   [[nodiscard]] std::shared_ptr<const Figures> latest(Duration patience = Duration{0}) const;
-  /// Returns what has happened in each of the last `count` periods. See Timeline.
+  /// Returns what has happened in each of the last `count` periods. See `Timeline`.
   [[nodiscard]] std::vector<Activity> activity(std::chrono::minutes step, std::size_t count) const;
   /// Returns why the last count failed, or an empty text if it succeeded.
   [[nodiscard]] std::string problem() const;
@@ -98,7 +100,7 @@ class StoreFigures {
   std::shared_ptr<const Figures> latest_;
   Timeline timeline_;
   std::string problem_;
-  bool is_count_postponed_{false};          ///< A count is overdue, because the relay is slow.
+  bool is_count_postponed_{false};          ///< A count is overdue, because the relay is idle.
   mutable bool is_count_requested_{false};  ///< Somebody has asked for latest() since the last count.
   PeriodicTask counting_task_;              ///< The task comes last, so that it ends first.
 };

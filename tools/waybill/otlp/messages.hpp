@@ -1,5 +1,6 @@
 #pragma once
-// OTLP's messages in their JSON form: that of Protobuf, but with ids in hexadecimal and enumerations as numbers.
+// Builds the requests of the OpenTelemetry protocol (OTLP) in its JSON encoding. That is Protobuf's JSON mapping, but
+// with ids in hexadecimal and enumerations as numbers.
 
 #include <cstdint>
 #include <span>

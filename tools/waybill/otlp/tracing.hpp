@@ -1,5 +1,6 @@
 #pragma once
-// The observer that exports: decorators of store and transport, which make a span for each event of a call.
+// Creates the `Observer` that exports to OpenTelemetry. It wraps stores and transports in decorators, which record a
+// span for each event that is appended, claimed or delivered.
 
 #include <memory>
 

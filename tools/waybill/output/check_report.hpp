@@ -1,6 +1,6 @@
 #pragma once
-// The library's verdict in the words of `waybill check`: a monitoring plug-in's line or JSON. A relay's /check gives it
-// too.
+// Formats a store's health verdict for `waybill check` and for a relay's page /check, either as the one line of a
+// Nagios-style monitoring plug-in or as JSON.
 
 #include <string>
 

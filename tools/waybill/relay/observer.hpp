@@ -15,7 +15,7 @@ class MetricsPage;
 
 namespace waybill::cli {
 
-/// The base Observer does nothing; otlp/ has the one that exports. Thread-safe. It must outlive all that it returns.
+/// The base class does nothing; otlp/ has the one that exports. Thread-safe. It must outlive all that it returns.
 class Observer {
  public:
   using WriteMetrics = std::function<void(server::MetricsPage&)>;

@@ -1,5 +1,6 @@
 #pragma once
-// Finds what would keep a service from starting, and changes nothing.
+// Validates a relay's settings, stores and destinations without changing anything: for `--check`, and before a relay
+// with several stores starts.
 
 #include <span>
 
@@ -10,8 +11,8 @@ namespace waybill::cli {
 /// Does what `--check` asks for, and throws what a start would throw.
 void check_relay(const Session& session, const RelayArguments& arguments, std::span<const Session> stores);
 
-/// Throws ConfigError for all that is wrong without a look at a store, so that none of several stores begins while the
-/// settings of another are wrong.
+/// Throws ConfigError for the mistakes in the settings of any store, so that none of several stores starts while the
+/// settings of another are wrong. It opens a store only if that has no routes, to look for subscriptions.
 void rehearse_relay(const RelayArguments& arguments, std::span<const Session> stores);
 
 }  // namespace waybill::cli

@@ -1,5 +1,6 @@
 #pragma once
-// The dashboard and /check of a relay's own store, for a store in memory above all, which no other process can open.
+// Serves the read-only dashboard and /check from inside a running relay. That matters most for a store in memory, which
+// no other process can open.
 
 #include "api/service.hpp"
 #include "relay/relay_job.hpp"

@@ -1,6 +1,7 @@
 #pragma once
 // Protects against slow clients (slowloris): decides which connection to close when all are taken and another client
-// waits. These are only the rules, without sockets, threads or a clock.
+// waits. A connection earns credit, a time in the future, for the bytes that it transfers, and the one whose credit
+// ends first counts as the slowest. These are only the rules, without sockets, threads or a clock.
 
 #include <chrono>
 #include <cstddef>

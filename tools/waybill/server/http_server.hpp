@@ -48,7 +48,8 @@ using LateAnswer = std::function<HttpResponse()>;
 /// the server then calls the LateAnswer. To decline a request, it returns an empty one and never calls `ready`.
 using BeginAnswer = std::function<LateAnswer(const HttpRequest&, std::function<void()> ready)>;
 
-/// The expected cost of a request. Each lane has its own Workers, so a request waits only for others in its lane.
+/// The expected cost of a request. A lane is a class of requests with its own thread pool, so a request waits
+/// only for others in its lane.
 struct Load {
   std::string_view lane{};  ///< The lane must be a string literal.
   std::size_t bytes{0};     ///< The bytes that the handler may read or write, or 0 for few.

@@ -1,5 +1,6 @@
-// The device program ends when it gets no memory, as it would by the hand of the kernel; the store is made for that.
-// The optimiser then sees that building a string or a container throws nothing, and drops the code that would clean up.
+// In the small build for devices, a failed allocation ends the process instead of throwing std::bad_alloc. That is as
+// safe as the kernel's OOM killer, since the store survives a crash. The optimiser then sees that building a string or
+// a container throws nothing, and drops the cleanup code, which makes the program smaller.
 
 #include <cstdio>
 #include <cstdlib>

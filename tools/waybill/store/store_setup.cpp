@@ -25,8 +25,9 @@ std::filesystem::path containing_folder(const std::string& path) {
 
 bool is_absent(const std::string& path) { return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT; }
 
-/// SQLite makes files with mode 0644 at most, whatever the umask; those beside a store get its owner and mode. So the
-/// file is made here, empty. What goes wrong is left for the store to meet and tell.
+/// Creates the store's file empty, with the owner and mode that its folder calls for. SQLite itself would use mode 0644
+/// at most, whatever the umask, and it gives the -wal and -shm files the owner and mode of this one. Errors are
+/// ignored, because opening the store reports them.
 void precreate_store_file(const std::string& path) {
   struct stat folder {};
   if (::stat(containing_folder(path).c_str(), &folder) != 0) return;
@@ -50,10 +51,11 @@ bool lacks_tables(const StorageError& error) {
   return error.schema_fault() == SchemaFault::new_store || error.schema_fault() == SchemaFault::missing_table;
 }
 
-/// Opens the store for work, and throws what that throws.
+/// Opens the store for writing, and throws what that throws. If the URL names a preset, and the store has no rules and
+/// no relay has run on it, stores that preset.
 ///
-/// A migration tool may have made the tables, or a crash may have come before the rules were stored. Once a relay has
-/// run, only an operator may adopt a preset, since it deletes old events.
+/// Such a store exists if a migration tool made the tables, or a crash came before the rules were stored. Once a relay
+/// has run, only an operator may adopt a preset, since it deletes old events.
 void give_preset_if_unused(const Session& session) {
   Url url = session.store_url();
   const std::string preset = url.option("preset") != nullptr ? *url.option("preset") : "";

@@ -65,8 +65,9 @@ bool is_same_server(const std::string& one, const std::string& other) {
          a.port.value_or(usual) == b.port.value_or(usual);
 }
 
-/// A new address must not get members that the old one was kept from. Another server must not get the old one's
-/// headers: whoever may change the address need not be able to read them.
+/// Keeps the options `fields` and `template` of the old URL, so that the new address gets no parts of the payload that
+/// were withheld from the old one. Keeps the headers and the token only for the same server, because whoever may change
+/// the address need not be allowed to read them.
 void set_destination(const GivenField& value, Subscription& subscription) {
   std::string to = field_text(value);
   if (to.empty()) throw ConfigError("must be a URL, such as https://example.com/hook");

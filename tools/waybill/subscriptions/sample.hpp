@@ -1,5 +1,6 @@
 #pragma once
-// A sample event, sent to a subscription's destination from this process. The store never has it.
+// Tests a subscription's destination by sending it a made-up event straight from this process. The event is never
+// stored.
 
 #include <nlohmann/json_fwd.hpp>
 #include <string>

@@ -94,7 +94,8 @@ bool has_sources(const CommonOptions& common) {
                                                 [](const ListedStore& store) { return !store.sources.empty(); });
 }
 
-/// A store that is away, or is yet to be created, is taken to have the preset that this relay names.
+/// Returns whether the store's rule `sources` is `yes`. A store that is unreachable, or is yet to be created, is taken
+/// to have the preset that this relay names.
 bool has_rule_of_sources(const Session& store) {
   const Url url = store.store_url();
   const bool names_preset = url.option("preset") != nullptr;
@@ -108,7 +109,8 @@ bool has_rule_of_sources(const Session& store) {
   }
 }
 
-/// Leaves the file's sources that --sources or their store's rule asks for.
+/// Removes the configuration file's sources from the session, unless --sources or their store's rule `sources` asks for
+/// them.
 void choose_sources_of_file(const SourceArguments& given, Session& session) {
   CommonOptions& common = session.common;
   if (given.of_file || !has_sources(common)) return;
@@ -162,7 +164,8 @@ std::string with_message_table(Url url, bool has_table) {
   return url.to_string();
 }
 
-/// The routes of a file are those of its relay.
+/// Points the session at the table of jobs for `work`. Drops the stores' own routes and the subscriptions of the
+/// configuration file, because those are meant for `relay`.
 void turn_to_messages(Session& session) {
   CommonOptions& common = session.common;
   common.has_own_routes = false;

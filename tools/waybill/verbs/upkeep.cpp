@@ -85,8 +85,8 @@ int run(const MaintenanceVerb& upkeep, const UpkeepOptions& options, const Sessi
   const auto repository = session.open(options.dry_run ? OpenMode::read_only : OpenMode::read_write);
   const std::string text = options.before.empty() ? format_duration(options.older_than) : options.before;
   const Timestamp before = resolve_time(text, repository->now());
-  // A person who names an age means it, as when the disk is full. That overrides the rule of the moment, not a later
-  // one.
+  // An age that the operator gives is deliberate, as when the disk is full, so it overrides the store's current
+  // retention rule. If the rule changes during the run and conflicts with that age, the run stops.
   const std::string overridden = conflicting_retention_rule(upkeep, before, *repository);
   if (!overridden.empty())
     session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.done + " that the store's rule " +

@@ -1,5 +1,6 @@
 #pragma once
-// The baseline of the steady state: the least SQL that takes events through Waybill's own table, with its indexes.
+// The baseline of the benchmark `steady`. It inserts, marks and deletes events in Waybill's own table, with its
+// indexes, using as little SQL as possible. That shows the rate which the database itself allows.
 
 #include "samples.hpp"
 #include "server.hpp"

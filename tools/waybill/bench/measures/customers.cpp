@@ -1,5 +1,6 @@
-// What a relay costs when each customer has a webhook of its own, and each event is for one of them: with 3,000
-// customers against 30, and while a fifth of them are in trouble.
+// The benchmark `customers`. Each customer has a subscription with a webhook of its own, and each event is for one
+// customer. It compares a relay's costs with 3,000 customers and with 30. It then measures the delay for healthy
+// webhooks while a fifth of all webhooks are slow, hang or refuse connections.
 
 #include <unistd.h>
 

@@ -1,4 +1,5 @@
-// Measures an ordered relay that restarts behind many blocked events.
+// Measures how soon a relay that keeps each aggregate's events in order finds work after a restart, when many events at
+// the front of the table are blocked behind a failed event of their aggregate.
 
 #include <chrono>
 #include <stdexcept>

@@ -1,5 +1,6 @@
-// The steady state of a store with a preset: it has a long history, and events are written, delivered, counted and
-// purged at once.
+// The benchmark `steady` measures the rate that a store with a preset can sustain, and how much purging slows an
+// application's commits. The table has a long history, and events are written, delivered, counted and purged at once.
+// The old rows are written in slices of different ages, so that each pass of maintenance can purge exactly one slice.
 
 #include <atomic>
 #include <future>

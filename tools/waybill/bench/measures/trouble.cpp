@@ -1,4 +1,5 @@
-// How long good events wait while their webhook is slow, hangs or fails.
+// The benchmark `trouble` measures how long healthy events wait while their webhook answers other events slowly, hangs
+// on them, fails at random or has an outage.
 
 #include <condition_variable>
 #include <mutex>

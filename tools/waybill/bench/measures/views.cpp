@@ -1,4 +1,6 @@
-// Measures what it costs to watch a store whose backlog has grown a thousandfold.
+// The benchmark `views` times the monitoring commands and pages (`who`, `show`, `check`, /metrics and /api/v1/stats) on
+// a large backlog. It compares `check` with a plain COUNT(*), and the others with a backlog that is a thousandth the
+// size.
 
 #include <unistd.h>
 

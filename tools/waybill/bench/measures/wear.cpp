@@ -1,4 +1,5 @@
-// Measures the writes and syncs that an event's whole life costs a flash disk.
+// The benchmark `wear` counts the bytes written and the syncs that one event causes in a SQLite store, from its append
+// to its acknowledgement. Both wear out a device's flash memory.
 
 #include <sqlite3.h>
 

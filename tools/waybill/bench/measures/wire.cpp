@@ -1,4 +1,5 @@
-// Counts the bytes that a sensor's readings cost on a link, in the lean forms and in the plain ones.
+// The benchmark `wire` counts the TCP bytes needed to deliver a small sensor reading. It compares the compact formats
+// (gzip over HTTP, mode=minimal to a broker), here called "lean", with the plain ones.
 
 #include <random>
 #include <stdexcept>
