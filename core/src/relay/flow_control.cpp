@@ -1,7 +1,6 @@
-// Implements the flow control of one endpoint: when to pause and probe it, how far to lower its rate and concurrency,
-// and whether a failure costs the event an attempt. A "refusal" is an answer such as 429 that costs no attempt, a "run"
-// is the series of failures since the last delivery, and a "preset" is a store's named set of recommended rules.
-// The rules, and the path of an event that gets a 429, are at the top of flow_control.hpp.
+// Implements one endpoint's flow control: when to pause and probe it, how far to cut its rate and concurrency, and what
+// a failure costs the event. A "refusal" is an answer such as 429 that costs no attempt, and a "run" is the failures
+// since the last delivery. The top of flow_control.hpp has the rules, explains "preset", and follows a 429 to its end.
 
 #include "relay/flow_control.hpp"
 
