@@ -1,4 +1,6 @@
-// The outbox tables of other products, as their own sources define them.
+// The built-in mappings ("layouts") for the outbox tables of Debezium, Spring Modulith, CAP and MassTransit. Each says
+// which column holds which field of an event, so that users need not write a mapping for such a table (see
+// docs/reference/existing-tables.md). A product has several layouts if its table comes in several variants.
 
 #include <array>
 #include <utility>

@@ -1,5 +1,8 @@
 #pragma once
 // Reads, without locks, the events that a claim on a database server may be able to take.
+//
+// Due events are of three kinds. A new ("fresh") event is pending and has no due time. Retries and scheduled events
+// have one, and together are called "timed".
 
 #include <limits>
 #include <string>

@@ -1,3 +1,8 @@
+// Implements ClaimScanner, which claims a batch of due events on a database server. ClaimPasses
+// (common/claim/claim_passes.hpp) decides how many retries, scheduled events and new events a batch gets. This file
+// finds them: it reads a page of candidates without locks, skips those that are blocked, and locks and updates the
+// rest. Such a scan is called a walk. It skips at most kQuantum blocked rows, and a later claim resumes it.
+
 #include "remote/remote_claim.hpp"
 
 #include <algorithm>

@@ -1,6 +1,10 @@
 #pragma once
 // Claims events on MySQL, MariaDB and PostgreSQL with SKIP LOCKED, so that several relays all get work at once and none
 // of them breaks an aggregate's order.
+//
+// The "claim index" is the index on status and due time, through which due events are found. To "settle" an event is to
+// record the outcome of its delivery. A "hint" is the id of an event that this relay has just settled, so that the
+// later events of its aggregate may no longer be blocked.
 
 #include <optional>
 #include <set>

@@ -1,4 +1,5 @@
-// Appends, claims and settles events on a database server.
+// Appends, claims and settles events on a database server. To settle an event is to record the outcome of its delivery.
+// A settlement carries the claim's fencing token (id, owner and version), and applies only while the row matches that.
 //
 // Equal outcomes are recorded with one statement, by primary key and version. The hard case is a COMMIT that gets no
 // answer. Repeating it blindly could claim a second batch, or report a recorded outcome as fenced. So the rows are read

@@ -1,5 +1,7 @@
 #pragma once
-// The operations of a store on a server. common/sql_repository.hpp calls them and describes their contract.
+// The operations of a store on MySQL, MariaDB or PostgreSQL: appending, claiming, recording outcomes ("settling"),
+// queries and maintenance. common/sql_repository.hpp implements IEventRepository with them, and describes their
+// contract. The other files of this folder define them.
 
 #include "common/requests.hpp"
 #include "common/times/clock_watch.hpp"

@@ -1,6 +1,9 @@
 #pragma once
 // Tells an idle relay cheaply whether there may be something to claim. No server announces every change, so a relay
 // polls many times a second, and a full claim each time would load the server.
+//
+// Instead, a poll reads the first few entries (the "front") of the claim index, which is the index on status and due
+// time. It hashes them into "change tokens", and the relay claims only if those differ from the last ones.
 
 #include <chrono>
 #include <cstdint>

@@ -1,6 +1,7 @@
 #pragma once
-// These limits bound the bytes that a store returns at a time. The event that reaches a limit is still included, so
-// none is too large to be returned. A limit of 0 means no limit. This header is internal and not meant for users.
+// Limits the total size of the events that one query or claim returns, since a limit on their number alone would let
+// large payloads exhaust the memory. The event that reaches a limit is still included, so none is too large to be
+// returned. A limit of 0 means no limit. This header is internal and not meant for users.
 
 #include <algorithm>
 #include <cstddef>
@@ -50,6 +51,8 @@ class ClaimBudget {
       : whole_(request.max_bytes), per_place_(request.max_bytes == 0 ? 0 : request.max_bytes / request.limit + 1) {}
 
   // A claim makes several passes over the table. Each of these three methods starts one, and sets its budget, pass().
+  // Retries and scheduled events first get a share, in proportion to their `places` in the batch. New events get the
+  // rest, and what they leave is then "lent" to the first two kinds.
   void begin_share(std::size_t places) noexcept { pass_ = ByteBudget(places * per_place_); }
   void begin_new() noexcept { pass_ = whole_.spent() ? ByteBudget(1) : whole_; }
   void begin_lending() noexcept { pass_ = whole_; }

@@ -1,6 +1,6 @@
 #pragma once
-// This header lists the keys of parse_event() for readers of other formats than JSON. It is internal and not meant for
-// users.
+// Describes the outbox's columns, which are also the keys that parse_event() accepts. The readers of other input
+// formats than JSON use it to learn each column's type. This header is internal and not meant for users.
 
 #include <span>
 #include <string_view>

@@ -60,6 +60,7 @@ class Janitor {
   void resign();
 
  private:
+  // The "turn" is the lease, kept in a metadata entry, by which one of several cleaners reserves the work.
   [[nodiscard]] bool is_anothers(const std::string& turn);
   [[nodiscard]] bool hold_turn();
   [[nodiscard]] bool go_on_after(Duration pause);

@@ -1,5 +1,6 @@
 #pragma once
-// Reads and changes the deliveries of many subscriptions within one command.
+// Lets one of the operator's commands read and change the deliveries of many subscriptions. A "delivery" is one event
+// on its way to one subscription. It has a state of its own, apart from the event's status.
 
 #include <map>
 #include <memory>

@@ -1,4 +1,6 @@
-// Explains why one event has not arrived.
+// Implements explain_event(), which says why one event has not arrived. For its route and for each subscription, it
+// checks the event's own state, an earlier event of its aggregate that blocks it, an outage of the destination, leases,
+// and whether any relay serves that destination.
 
 #include <algorithm>
 #include <map>

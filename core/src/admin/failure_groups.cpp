@@ -1,4 +1,6 @@
-// Counts failed events and deliveries by what they have in common.
+// Groups failed events and deliveries by cause, event type or destination, for `waybill list --group-by`. A group's id
+// is a hash of the values that its events share. So no group is stored: a later search finds a group's events again by
+// computing the same hash for each failed event.
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,8 @@
-// CloudEvents 1.0, JSON format, structured mode (https://github.com/cloudevents/spec, v1.0.2).
+// Converts events to and from CloudEvents 1.0 (https://github.com/cloudevents/spec, v1.0.2): as one JSON object for the
+// structured mode, or as a list of attributes for the binary mode. See docs/reference/cloudevents.md.
+//
+// Columns without a standard attribute, and the event's headers, become extension attributes. Where that would alter
+// the headers, they also travel unchanged in the attribute `waybillheaders`, from which a receiver restores them.
 
 #include <algorithm>
 #include <map>
@@ -18,7 +22,8 @@
 namespace waybill {
 namespace {
 
-/// `taken`: the names that the transport has for itself, beside kStreamAttributes; nullptr: none at all.
+/// Writes the event's headers as extension attributes. Unless `taken` is nullptr, the transport uses those names and
+/// kStreamAttributes itself, and a header with such a name gets the prefix `waybill`.
 template <class Sink>
 void put_extensions(Sink& line, const Envelope& envelope, std::string_view headers, const ExtraAttributes* taken) {
   bool exact = envelope.exact;
@@ -40,7 +45,7 @@ void put_extensions(Sink& line, const Envelope& envelope, std::string_view heade
   if (!exact) line.text("waybillheaders", on_one_line(headers));
 }
 
-/// All but the data.
+/// Writes all attributes, but not the data. `Sink` is JsonLine or AttributeList.
 template <class Sink>
 void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken = nullptr) {
   Envelope envelope = envelope_of(event);
@@ -151,7 +156,7 @@ class Attributes {
   std::vector<JsonMember> members_;
 };
 
-/// The attribute for its column; when it is too long for that, the whole of it goes into `headers`.
+/// Returns the value to store in the attribute's column. If it must be shortened, the whole value goes into `headers`.
 std::string fit_column(std::string_view name, const std::string& value, JsonLine& headers) {
   std::string column = fitted(value);
   if (column != value) headers.text(std::string{kKept}.append(name), value);
@@ -183,7 +188,7 @@ void read_aggregate(const Attributes& attributes, NewEvent& event, JsonLine& hea
   if (is_own_subject(subject, event)) headers.text(std::string{kKept} + "subject", subject);
 }
 
-/// True when the original of an escaped source was there.
+/// Sets event_source. Returns true if it came from `eventsource`, which holds the unescaped form of `source`.
 bool read_source(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
   const std::string source = attributes.required("source");
   const JsonMember* original = attributes.find("eventsource");
@@ -235,7 +240,7 @@ std::string read_data(const Attributes& attributes) {
   return payload_of(attributes.text("datacontenttype").value_or(""), *bytes);
 }
 
-/// What no column takes.
+/// Adds to `headers` each attribute that is not stored in a column.
 void read_extensions(const Attributes& attributes, bool original_source, JsonLine& headers) {
   for (const JsonMember& member : attributes.members()) {
     const std::string& name = member.key;
@@ -249,7 +254,8 @@ void read_extensions(const Attributes& attributes, bool original_source, JsonLin
   }
 }
 
-/// The headers as their producer wrote them, with the attributes that were added or changed on the way.
+/// Restores the headers from `written`, the attribute `waybillheaders`, and then applies the attributes that were added
+/// or changed on the way.
 void restore_headers(const std::string& written, NewEvent& event) {
   if (written.size() > kMostAttributes) check_attribute_count(json_fields(written, kMostAttributes + 1).size());
   auto headers = stored_members(written);
@@ -271,7 +277,7 @@ void restore_headers(const std::string& written, NewEvent& event) {
   if (changed) event.event_headers = object_of(*headers);
 }
 
-/// All but the payload.
+/// Makes an event from the attributes. The caller sets its payload.
 NewEvent read_event(const Attributes& attributes) {
   if (attributes.required("specversion") != "1.0") refuse("specversion", "only 1.0 is known");
   NewEvent event;
@@ -307,7 +313,7 @@ std::string write_checked(const Event& event, std::size_t more_bytes, const Extr
   }
 }
 
-/// Lower-case hexadecimal digits where the shape has an x, else its own characters.
+/// Returns whether the text matches `shape`, in which each x stands for a lower-case hexadecimal digit.
 bool has_shape(std::string_view text, std::string_view shape) {
   return std::equal(text.begin(), text.end(), shape.begin(), shape.end(), [](char c, char wanted) {
     return wanted == 'x' ? (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') : c == wanted;

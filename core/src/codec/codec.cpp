@@ -1,3 +1,7 @@
+// Converts between an event and its plain JSON form, which is one object whose keys are the outbox's column names.
+// `waybill put` reads that form, and `list` and `show` print it. A printed event that was never claimed can be put
+// again, so the columns of the delivery state are accepted too, but only with their initial values.
+
 #include "waybill/codec.hpp"
 
 #include <array>

@@ -1,3 +1,6 @@
+// Splits a JSON object into its members, and writes one member by member (see json_object.hpp). A text is validated as
+// a whole first, so the functions that split it only have to look for quotes, brackets and commas.
+
 #include "codec/json_object.hpp"
 
 #include <algorithm>
@@ -29,7 +32,7 @@ JsonKind kind_of(std::string_view value) {
   }
 }
 
-/// Of an object without a fault.
+/// Returns the first `most` members of `text`, which must be a valid JSON object.
 std::vector<JsonMember> split_object(std::string_view text, std::size_t most = SIZE_MAX) {
   std::vector<JsonMember> members;
   members.reserve(12);
@@ -68,7 +71,7 @@ std::vector<JsonMember> sorted_members(std::string_view object) {
   return members;
 }
 
-/// Of values without a fault, and of bounded depth.
+/// Compares by value. Both texts must be valid JSON of bounded depth, because the comparison is recursive.
 bool same_value(std::string_view a, std::string_view b) {
   a = detail::trim(a);
   b = detail::trim(b);
@@ -88,7 +91,8 @@ bool same_value(std::string_view a, std::string_view b) {
   });
 }
 
-/// Of the string that opens at `at`, or the text's end. Most bytes stand in strings, and find() takes many at a time.
+/// Returns the position of the quote that closes the string which opens at `at`, or the text's size. It uses find(),
+/// because most bytes of a text are inside strings, and find() tests many at a time.
 std::size_t closing_quote(std::string_view text, std::size_t at) {
   for (at = text.find('"', at + 1); at != std::string_view::npos; at = text.find('"', at + 1)) {
     const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);

@@ -1,5 +1,6 @@
 #pragma once
-// JSON objects read member by member with each value's own text, and written member by member.
+// Reads and writes JSON objects member by member, without building a document tree. Each value keeps the text in which
+// it was written, so a payload passes through Waybill with its numbers and escapes unchanged.
 
 #include <cstdint>
 #include <nlohmann/json.hpp>
@@ -36,7 +37,8 @@ struct JsonMember {
 [[nodiscard]] std::vector<JsonMember> read_members(std::string_view text, std::size_t most);
 [[nodiscard]] std::vector<JsonMember> read_members(detail::CheckedJson json, std::size_t most);
 
-/// The same of what a table holds, at any depth; of a key that is given twice the last counts. nullopt: no object.
+/// Splits an object that a table already holds, and so accepts more: any depth, and repeated keys, of which the last
+/// counts. Returns nullopt if the text is not a valid JSON object.
 [[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);
 /// The object of the members' raw keys and values, on one line.
 [[nodiscard]] std::string object_of(const std::vector<JsonMember>& members);
@@ -44,7 +46,8 @@ struct JsonMember {
 [[nodiscard]] const std::string& text_of(const JsonMember& member);
 /// Throws as refuse() unless the member is a whole number of 32 bits.
 [[nodiscard]] std::int32_t int_of(const JsonMember& member);
-/// As json_equal(), for all that json_fault() takes; numbers beyond a double, and what is no JSON, by their bytes.
+/// Works like json_equal(), for every text that json_fault() accepts. Numbers beyond the range of a double, and texts
+/// that are not JSON, are compared by their bytes.
 [[nodiscard]] bool same_json(std::string_view a, std::string_view b);
 
 /// Where the element that begins at `at` ends: at a comma or `close`, outside of strings and what is nested, or at the

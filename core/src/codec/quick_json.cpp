@@ -1,3 +1,6 @@
+// Validates JSON with simdjson. Each thread keeps one parser and reuses its buffers, so only small texts are checked
+// here: a large one would enlarge those buffers permanently.
+
 #include "codec/quick_json.hpp"
 
 #include <simdjson.h>

@@ -1,5 +1,9 @@
 // Implements Breaker, a circuit breaker for one destination. It is a released class, kept for programs that deliver by
 // themselves. The relay uses FlowControl (relay/flow_control.hpp) instead.
+//
+// After an outage, the allowed batch size doubles with each success (the "ramp"). The failures since the last delivery
+// are a "run". During a run, retries may be held back and sent a few at a time as probes (a "round"), and a long run
+// may throttle all events to three a second (the "trickle"). Probing says which of these measures apply.
 
 #include "waybill/breaker.hpp"
 

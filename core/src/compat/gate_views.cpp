@@ -1,5 +1,6 @@
-// The released methods of Gate that the relay itself does not use. They serve programs that deliver by themselves or
-// inspect breakers, and translate between that interface and the gate's FlowControl objects.
+// A Gate combines the flow control and the rate limit of one destination. This file has those of its released methods
+// that the relay itself does not use. They serve programs that deliver by themselves or inspect breakers, and translate
+// between that interface and the gate's FlowControl objects.
 
 #include "relay/failure.hpp"
 #include "relay/gate_state.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-// The store's side of a reconciliation: the events that should have arrived.
+// Reads the events that should have arrived at a receiver (the "other side"), so that a reconciliation can look for
+// them there. They may not fit into memory, so they are passed on through an external sort.
 
 #include "reconcile/ways.hpp"
 #include "waybill/detail/external_sort.hpp"

@@ -1,6 +1,7 @@
 #pragma once
-// The paths by which the store's events leave it, and which of those are known to lead to the other side of a
-// reconciliation.
+// A reconciliation compares the delivered events with those that one receiver (the "other side") has. But a store may
+// deliver to many receivers, so an absent event need not be lost. This header tracks by which route or subscription
+// each event has left the store, and which of those are known to lead to that receiver.
 
 #include <set>
 #include <unordered_set>

@@ -1,4 +1,6 @@
-// Which rules there are, what the presets make of them, and which values they take.
+// Defines the rules, which are the settings that a store keeps for all its processes (docs/concepts/rules.md). One
+// table gives each rule's type, its default, and its value in each preset. The functions validate a value and bring it
+// into the one spelling in which it is stored and compared.
 
 #include <algorithm>
 #include <array>

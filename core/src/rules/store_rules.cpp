@@ -1,4 +1,6 @@
-// How rules are stored, changed, and weighed against what a process asks for.
+// Reads and changes a store's rules, the settings that it keeps for all its processes (docs/concepts/rules.md). They
+// are stored as JSON in one metadata entry ("note"), each with where it came from. StoreRules::resolve() decides
+// whether the rule or a process's own option applies when the two differ.
 
 #include <algorithm>
 #include <array>

@@ -44,8 +44,10 @@ class BackgroundMaintenance {
   [[nodiscard]] bool is_asked_for() const;
   [[nodiscard]] Retention retention_under(const StoreRules& rules) const;
   void follow_rules();
+  /// Sleeps between two steps, and lets others use the connection meanwhile. Returns false once stop() was called.
   [[nodiscard]] bool rest(Duration time);
   void pass() noexcept;
+  /// Logs a pass's error, unless it is empty or the same as that of the last pass.
   void complain(const std::string& complaint);
 
   const Store store_;

@@ -1,5 +1,6 @@
 #pragma once
-// What relays write into the store about their routes, for `stats`, `check` and the dashboard.
+// The configuration and health of routes, as relays record them in the store. Routes are defined in a relay's flags or
+// file, so this record is how other processes, such as `waybill stats`, `check` and the dashboard, learn of them.
 
 #include <cstdint>
 #include <functional>
