@@ -1,5 +1,7 @@
 #pragma once
-// What differs between databases in the SQL that common/ builds at run time, which is mostly about a user's table.
+// The interface that hides the differences between databases in SQL that is generated at run time. Most of that SQL
+// reads or updates an application's existing table (adopted/adopted_table.hpp), whose delivery state Waybill keeps in a
+// "delivery table" of its own.
 
 #include <chrono>
 #include <memory>

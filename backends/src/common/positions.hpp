@@ -31,7 +31,7 @@ class RisingPositions {
  private:
   Statements& statements_;
   std::optional<Timestamp> last_{};
-  bool was_last_claim_moved_{false};  ///< The last claim was lifted.
+  bool was_last_claim_moved_{false};  ///< The last claim got a later time than the clock's.
 };
 
 }  // namespace waybill::backends

@@ -1,5 +1,6 @@
 #pragma once
-// Read-only queries that are the same in all dialects. Call them within OpenStore::read().
+// The read-only queries that are the same in all SQL stores: finding events by number, reading their attempts, counting
+// them for statistics, and reading delivered events for a replay. Call them within OpenStore::read().
 
 #include "common/table.hpp"
 

@@ -42,8 +42,6 @@ LogReader::LogReader(std::shared_ptr<remote::Connection> connection, LogOptions 
       tables_(connection_->statements(), options_, server.table),
       record_(*connection_, options_, server.record) {}
 
-// --- Whose position counts -------------------------------------------------------------------------------------------
-
 void LogReader::start(const std::string& position) {
   if (feed_.reader.empty()) feed_.reader = unique_owner();
   choose_position(position);
@@ -189,8 +187,6 @@ bool LogReader::read_to_end() {
   while (!update_position() && is_clear() && steady_time() < until) (void)advance(until - steady_time());
   return is_clear();
 }
-
-// --- Batches ---------------------------------------------------------------------------------------------------------
 
 LogBatch LogReader::read(Duration wait, std::size_t most_bytes) {
   LogBatch batch = read_events(wait, most_bytes);
@@ -374,8 +370,7 @@ void LogReader::follow_delayed_rows() {
     if (!state) continue;
     LogEvent& row = batch_.events[delayed_event_indexes_[at]];
     add_file(row.reference, lookups[at].file);
-    // A row that is gone after its due time may have been either cancelled or cleaned up, so it is flagged, not
-    // dropped.
+    // A row that is gone after its due time may be cancelled or merely cleaned up, so it is flagged, not dropped.
     if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
       row.flaw = LogRow::kGone;
     else
@@ -432,8 +427,6 @@ void LogReader::erase(std::span<const std::string> references) {
   if (connection_->is_read_only()) throw StorageError(ErrorCode::denied, "the server is read-only");
   erase_rows(*connection_, tables_, references);
 }
-
-// --- Breaks in the history -------------------------------------------------------------------------------------------
 
 void LogReader::renumber(Timestamp time) {
   if (time < position_.not_before) return;

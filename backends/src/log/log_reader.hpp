@@ -1,5 +1,6 @@
 #pragma once
-// The part of a log reader that is the same for PostgreSQL and MySQL.
+// The part of following a database's log (change data capture) that is the same for PostgreSQL's WAL and MySQL's
+// binlog. docs/contributing/log.md explains the design.
 
 #include <unordered_set>
 

@@ -1,5 +1,6 @@
 #pragma once
-// Reads a time from the text of a column, or of a member of its JSON.
+// Parses a time in a row from a database's log. The value is the text of a column or of a member of its JSON, and is
+// either a time of ISO 8601 or a number since 1970 in an unknown unit.
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 #pragma once
-// Opens the in-memory store for a URL.
+// Opens a connection to an in-memory database, for the store whose URL is `memory:`.
 
 #include "waybill/backends/memory.hpp"
 #include "waybill/telemetry.hpp"

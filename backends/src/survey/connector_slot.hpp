@@ -1,5 +1,6 @@
 #pragma once
-// Chooses the replication slot through which a connector, such as Debezium's, reads the outbox.
+// Finds the PostgreSQL replication slot and publication through which a connector, such as Debezium's, reads the
+// outbox, so that Waybill can take them over and continue where the connector stopped.
 
 #include <algorithm>
 

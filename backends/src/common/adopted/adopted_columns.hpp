@@ -1,5 +1,7 @@
 #pragma once
-// Kinds of columns, and lists of names, for the parts of AdoptedTable.
+// Helpers for the code that delivers from an application's existing ("adopted") table: which fields of an event are
+// times, numbers or required texts, and how names are turned into SQL. A TableModel is the user's mapping of the
+// table's columns to those fields.
 
 #include <algorithm>
 #include <array>
@@ -20,13 +22,14 @@ namespace waybill::backends {
 inline constexpr std::array<std::string_view, 6> kTimes{"next_retry_time", "lock_until",  "last_publish_time",
                                                         "published_time",  "create_time", "update_time"};
 
-/// What biz_outbox_event has beside it, and what biz_message_event has; other adopted tables have none of it.
+/// Pairs each side table of biz_outbox_event (archive and daily counts) with its counterpart for the job queue,
+/// biz_message_event. Other existing tables have no side tables.
 inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kMessageTables{
     {{"biz_outbox_event_archive", "biz_message_event_archive"},
      {"biz_event_stat", "biz_message_stat"},
      {"waybill_stat_day", "waybill_message_stat_day"}}};
 
-/// Not a table of that name that a [table] section describes otherwise.
+/// Returns whether the model is that of the job queue. It is false for a table of that name with another mapping.
 [[nodiscard]] inline bool is_message_table(const TableModel& model) {
   return model == *known_table("biz_message_event");
 }
@@ -36,12 +39,12 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kM
   throw StorageError(ErrorCode::schema, "table '" + model.table + "': " + what, fault);
 }
 
-/// What waybill writes into the table, where it has a column for it.
+/// The fields of the delivery state that Waybill writes back to the table, if the table has columns for them.
 inline constexpr std::array<std::string_view, 9> kWritten{"retry_count", "next_retry_time",   "locked_by",
                                                           "lock_until",  "last_publish_time", "published_time",
                                                           "fail_reason", "version",           "update_time"};
 
-/// How the reason of an event begins whose row can't even be marked as failed. That row still says "pending".
+/// Begins the fail_reason of an event whose row can't even be marked as failed. That row still says "pending".
 inline constexpr std::string_view kRefusesAll = "the table refuses every change of the row: ";
 
 inline constexpr std::size_t kKeptChars = 255;  ///< of a text in a server's delivery table
@@ -84,7 +87,7 @@ template <class Items, class Item>
   return text + "'";
 }
 
-/// The text as a name that needs no quotes.
+/// Replaces each character that would need quotes in an SQL identifier by an underscore.
 [[nodiscard]] inline std::string identifier_of(std::string text) {
   const auto needs_quotes = [](unsigned char c) { return c < 0x80 && c != '$' && std::isalnum(c) == 0; };
   std::replace_if(text.begin(), text.end(), needs_quotes, '_');
@@ -103,7 +106,7 @@ template <class Items, class Item>
   return static_cast<std::uint32_t>(detail::fnv1a(text, 0x811c9dc5, 0x01000193));
 }
 
-/// Eight letters for a name that stands for the text.
+/// Returns a hash of the text as eight hexadecimal digits, for use in the names of tables, triggers and notes.
 [[nodiscard]] inline std::string tag_of(std::string_view text) {
   std::string tag;
   for (std::uint32_t hash = hash_of_text(text); tag.size() < 8; hash >>= 4U) tag += "0123456789abcdef"[hash & 15U];

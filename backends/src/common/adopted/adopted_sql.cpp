@@ -1,4 +1,9 @@
-// An adopted table's texts.
+// Generates the SQL that makes an application's existing ("adopted") table look like Waybill's own outbox.
+//
+// The queries in sql/ have placeholders such as {source}, {pending} and {assignments}. This file builds the SQL
+// fragment for each of them from the user's mapping. In all fragments `t` is the application's table, and `d` is the
+// delivery table, in which Waybill keeps the delivery state of each row. To "register" a row is to insert its row in
+// `d`. Waybill's statuses appear as numbers: 0 pending, 1 in progress, 2 succeeded, 3 failed and 4 cancelled.
 
 #include <array>
 #include <set>
@@ -12,12 +17,12 @@ namespace {
 
 using Values = std::vector<std::string>;
 
-/// What the delivery table keeps of an event; the rest is read from the table each time.
+/// The fields that are copied to the delivery table. The others are read from the application's row each time.
 constexpr std::string_view kRegistered =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, publish_status, retry_count, max_retry_count, next_retry_time, locked_by, last_publish_time, "
     "published_time, fail_reason, trace_id, remark, version, create_time, update_time";
-/// What of it is read again when an event is retried by hand: its row may have been mended.
+/// The fields that are copied again when an operator retries an event, since its row may have been corrected.
 constexpr std::string_view kRefreshed =
     "event_no, aggregate_type, aggregate_id, event_type, event_version, event_source, publish_channel, topic, "
     "routing_key, trace_id, remark";
@@ -38,7 +43,7 @@ std::string AdoptedTable::append_text() const {
     columns.push_back(dialect_->quoted(mapped("publish_status").name));
     values.push_back(first_of({&model_.status.pending}));
   }
-  // An ORM may have taken their defaults from the job queue.
+  // The job queue's counters are set explicitly, because an ORM may have removed their defaults.
   for (const char* count : {"retry_count", "version", "deleted"})
     if (has_archive()) {
       columns.push_back(dialect_->quoted(mapped(count).name));
@@ -86,7 +91,7 @@ std::string AdoptedTable::first_of(std::initializer_list<const Values*> lists) c
   return "NULL";
 }
 
-/// A text constant, with the columns that it names in braces.
+/// Returns SQL for a constant of the mapping, in which each `{field}` is replaced by that field's value.
 std::string AdoptedTable::constant_of(std::string_view value) const {
   const std::size_t open = value.find('{');
   std::string front = "'" + std::string(value.substr(0, open)) + "'";
@@ -160,7 +165,8 @@ std::string AdoptedTable::state(std::string_view name) const {
   return "CASE WHEN d.id IS NULL THEN " + value + " ELSE d." + std::string(name) + " END";
 }
 
-/// A row that is in progress and has no delivery row was left so by another sender. Empty: there can be none.
+/// Returns the condition that another sender has left an unregistered row in progress, or nothing if the table has no
+/// such status.
 std::string AdoptedTable::is_left_in_progress() const {
   const StatusValues& status = model_.status;
   if (status.in_progress.empty()) return {};
@@ -175,7 +181,8 @@ std::string AdoptedTable::registered_status() const {
   return branches.empty() ? "0" : "CASE" + branches + " ELSE 0 END";
 }
 
-/// A row that means "try again" and does not say when is due now; one that means "given up" never is.
+/// Returns whether a row with the status "retrying" is due at once, because no column says when. That does not hold if
+/// the same status also means "failed for good".
 bool AdoptedTable::retries_at_once() const {
   return !has("next_retry_time") && !model_.status.retrying.empty() && model_.status.retrying != model_.status.failed;
 }
@@ -211,7 +218,7 @@ std::string AdoptedTable::registered(std::string_view name) const {
   return is_number(name) || is_time(name) ? value : dialect_->clipped(value);
 }
 
-/// Where the table has no word for a state, the nearest it has.
+/// Returns SQL for the status that is written back to the row. If the table lacks a status, the nearest one is used.
 std::string AdoptedTable::status_shown() const {
   const StatusValues& status = model_.status;
   if (time_is_status_)
@@ -289,7 +296,7 @@ void AdoptedTable::name_parts() {
 void AdoptedTable::name_statuses() {
   const StatusValues& status = model_.status;
   parts_["status"] = time_is_status_ ? "0" : own("publish_status");
-  // Only where it can be: beside a NOT NULL, SQLite would read the whole table for it.
+  // The test for NULL is left out for a NOT NULL column, where it would make SQLite read the whole table.
   parts_["or_unset"] = !time_is_status_ && mapped("publish_status").nullable ? render(" OR {status} IS NULL") : "";
   parts_["pending"] = status_list({&status.pending});
   parts_["open"] = status_list({&status.pending, &status.retrying, &status.failed});
@@ -300,7 +307,8 @@ void AdoptedTable::name_statuses() {
   parts_["finished"] = status_list({&status.succeeded, &status.cancelled});
   parts_["finished_by_key"] = dialect_->unindexed(parts_["finished"]);
   parts_["left"] = status.in_progress.empty() ? "1 = 0" : is_left_in_progress();
-  // Dead and cancelled events whose row says otherwise by now. Only a table with a word for it can say "again".
+  // {again} finds dead and cancelled events whose row someone has set back to pending. That can only be told in a table
+  // with a status for "failed", since otherwise such a row has been pending all along.
   parts_["again"] = status.failed.empty() ? "1 = 0"
                                           : parts_["pending"] + " AND COALESCE(d.fail_reason, '') NOT LIKE '" +
                                                 std::string(kRefusesAll) + "%'";
@@ -390,7 +398,7 @@ TableTexts AdoptedTable::view_texts(View view) const {
     const bool is_registered_id = registered_only && name == "id";  // as it is, for its index
     columns.push_back((is_registered_id ? "d.id" : moving ? state(name) : content(name)) + " AS " + shown.back());
   }
-  // A number in the archive is taken, whatever else its row says.
+  // The archive is searched without the filter, because an archived event's number stays taken in any case.
   const std::string rows =
       view == View::archived ? dialect_->quoted_table(model_.table + "_archive") + " AS t " : "{source} AS t ";
   const auto is_asked = [&](const Column& theirs) { return in_row(theirs) + dialect_->equals_parameter(&theirs); };

@@ -1,3 +1,5 @@
+// Implements AdoptedStore, which claims, finds, appends and purges the events of an application's existing ("adopted")
+// table. adopted_registration.cpp has its search for new rows, and adopted_show.cpp writes their state back.
 #include "common/adopted/adopted_store.hpp"
 
 #include <algorithm>
@@ -30,7 +32,7 @@ std::vector<KeyValue> read_key(const Statement& row) {
   return key;
 }
 
-/// A row of adopted_bad_rows, in words.
+/// Describes one row of the query `adopted_bad_rows`: a problem, how many rows have it, and the key of one of them.
 std::string read_bad_rows(const Statement& row) {
   const std::string which = row.integer(1) == 1 ? "the row" : std::to_string(row.integer(1)) + " rows, as that";
   return std::string(row.text(0)) + " in " + which + " with key " + row.optional_text(2).value_or("NULL");
@@ -55,7 +57,7 @@ AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting set
       rows_(driver, table_.delivery_texts()),
       upkeep_(driver, table_.upkeep_texts(served.scope)) {
   if (!setting.writable) return;
-  // Prepared once, so that a column that can't be written is told now.
+  // The UPDATE is prepared here, so that a column that can't be written is reported when the store is opened.
   (void)rows_.get_list(text("adopted_show"), 1);
   if (!driver.text("adopted_try_show").empty()) named("adopted_try_show").run();
   if (setting.has_bounds && !traits().bounded && log_)
@@ -206,7 +208,7 @@ void AdoptedStore::check_at_start(const LogSink& log) {
 std::vector<Finding> AdoptedStore::findings() {
   std::vector<Finding> findings = table_findings();
   for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
-  // What the quick look finds is among the findings about writers.
+  // writer_findings() checks the newest rows for missing copies. Only if it finds none is the whole table checked.
   if (copies_ && copies_->finding(kRowsJudgedAtStart).level == Finding::Level::ok)
     findings.push_back(copies_->finding(std::numeric_limits<std::int64_t>::max()));
   findings.push_back(checked("rows", [&]() -> Finding {
@@ -329,13 +331,14 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
     }
     std::move(events.begin(), events.end(), std::back_inserter(chosen));
   }
-  // The chosen may lie far back in a backlog. Rows are registered in their order, so all before them are, too.
+  // The chosen events may lie far back in a backlog. Rows must be registered in order, so all earlier ones are, too.
   if (!complete_ && table_.key_is_id() && !chosen.empty())
     (void)register_rows(ClaimRequest{}.lease, std::numeric_limits<std::int32_t>::max(), {.last = chosen.back().id});
   return ids_of(chosen);
 }
 
-/// A claimed event without a payload has no row that may be delivered: it is forgotten.
+/// Completes a claim. The payload is read from the application's row, so an empty one means that the row was deleted or
+/// is no longer to be sent. Such an event is removed from the result and from the delivery table.
 ClaimResult AdoptedStore::finished(ClaimResult claimed, bool more) {
   std::vector<std::int64_t> withdrawn;
   std::vector<std::int64_t> held;

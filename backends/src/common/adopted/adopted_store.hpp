@@ -1,6 +1,8 @@
 #pragma once
-// An adopted table at work in a store: new rows are brought into the delivery table, and the rows say what became of
-// their events.
+// Delivers from an application's existing ("adopted") table; see docs/contributing/existing-tables.md.
+//
+// Such a table lacks the columns for leases and retries. So each new row is "registered": it gets a row in a table of
+// Waybill's, the delivery table, and is claimed from there. The outcome is then written back to the application's row.
 
 #include "common/adopted/adopted_copies.hpp"
 #include "common/adopted/adopted_table.hpp"
@@ -18,8 +20,8 @@ struct ServedTable {
   std::unique_ptr<RowCopies> copies;  ///< If it is there, `table` is the table of copies.
 };
 
-/// Reads what the table is like. Throws StorageError `schema` when waybill can't work on it, or unless `waybill init`
-/// has made its delivery table, and for this very table.
+/// Reads the table's definition. Throws StorageError `schema` if Waybill can't deliver from it, or if `waybill init`
+/// has not created a delivery table for this very table.
 [[nodiscard]] ServedTable read_served_table(Statements& statements, const TableModel& model);
 
 /// Returns the model with its layout resolved and its names spelt as in the table, and that table. It needs nothing of
@@ -28,13 +30,14 @@ struct ServedTable {
 /// Returns whether `init` would refuse the model, because its delivery table serves another table.
 [[nodiscard]] bool is_delivery_table_taken(Statements& statements, const TableModel& model);
 
-/// One connection's view of an adopted table; rows() is its delivery table. A dialect adds how it inserts and locks.
+/// Implements Table for an existing table on one connection. rows() is the delivery table. Each database derives from
+/// it to add how it inserts and locks.
 ///
-/// Rows behind the newest known key are looked at with every claim; all rows that say they are not finished, every so
-/// often: a late commit carries a smaller key, and a person may have set an old row to pending again. Such a look takes
-/// time in proportion to what is unfinished, so the next one waits ten times as long as it took. Where order counts,
-/// whatever is new is looked for among all: a late commit may be what comes before it. After note_commit(), claims say
-/// when the next look at all rows is due, so that a relay does not sleep beyond it.
+/// Every claim searches for rows above the highest known key. That misses a late commit with a lower key, and an old
+/// row that was set to pending again, so from time to time a full scan reads all unfinished rows. Its cost grows with
+/// the backlog, so the next one waits ten times as long as it took. With ordered delivery, any new row causes a full
+/// scan, because a late commit may have to go first. After note_commit(), claims report when the next full scan is due,
+/// so that a relay does not sleep beyond it.
 class AdoptedStore : public Table {
  public:
   struct Setting {
@@ -54,23 +57,23 @@ class AdoptedStore : public Table {
   /// Inserts into the table itself. Throws as AdoptedTable::append_text() and appended().
   std::vector<AppendResult> append(Batch& batch) override;
   std::optional<Event> find(std::string_view event_no) final;
-  /// With what is new in the table, and without what was taken back there.
+  /// Registers new rows first, and leaves out the events whose rows were deleted or finished by the application.
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final;
-  /// Of rows that no relay has seen too. For a requeue they are read anew from their rows, which may have been mended;
-  /// those that are still unfit stay dead and are left out.
+  /// Also finds rows that are not registered yet. For a requeue, the events are read again from their rows, which may
+  /// have been corrected. Those that are still invalid stay dead and are left out.
   std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit, const Ask& ask) final;
-  /// Those of the table, and the rows that can't be delivered.
+  /// Checks the table's indexes and times, and reports the rows that can't be delivered.
   std::vector<Finding> findings() final;
   std::optional<Existing> existing() const final;
-  /// Only once, because it walks an index: a row whose status means nothing would never be delivered. Tells `log`, if
-  /// it is there, what findings() warns of.
+  /// Throws if a row has a status that the mapping does not know, since it would never be delivered. That check walks
+  /// an index, so it runs only once. The warnings of findings() go to `log`, if that is set.
   void check_at_start(const LogSink& log) final;
   std::vector<Finding> writer_findings() override;
   /// An event whose row the database refuses to change is dead, with that as its reason.
   void show(std::span<const std::int64_t> ids) final { (void)show_or_give_up(ids); }
-  /// Not of the fenced: their rows may have been changed by hand since.
+  /// Skips fenced settlements, whose rows may have been changed by hand since.
   void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
-  /// What was registered since the last commit is not: the transaction was rolled back.
+  /// Forgets what was registered since the last commit, because the transaction was rolled back.
   void rolled_back() noexcept final {
     complete_ = has_enough_ = false;
     dead_.clear();
@@ -78,7 +81,7 @@ class AdoptedStore : public Table {
   }
   void note_commit() noexcept final { may_have_missed_ = true; }
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
-  /// Itself, when it is one of waybill's, its delivery, its archive and counts, and subscriptions.
+  /// Keeps the parts of the table itself, its delivery table, its archive and daily counts, and the subscriptions.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
   bool discover(bool waits) final;
   std::optional<std::vector<std::int64_t>> unmarked_rows() final;
@@ -91,41 +94,41 @@ class AdoptedStore : public Table {
 
  protected:
   [[nodiscard]] const AdoptedTable& table() const noexcept { return table_; }
-  /// The dialect's text of that name, a constant, for this table.
+  /// Returns the dialect's query of that name with this table's fragments filled in. `name` must be a constant.
   [[nodiscard]] std::string_view text(std::string_view name);
   [[nodiscard]] Statement& named(std::string_view name) { return rows_.get(text(name)); }
-  /// named(), of a text about the table's rows that leaves out what subscriptions need.
+  /// Binds a query for the finished rows within `range`, leaving out those that a subscription still needs.
   [[nodiscard]] Statement& finished_rows(std::string_view name, const KeyBounds& range, Timestamp before,
                                          std::size_t limit);
   [[nodiscard]] std::int64_t newest_key() { return rows_.integer(text("adopted_newest_key")); }
 
  private:
   [[nodiscard]] virtual Timestamp now() = 0;
-  /// Runs the INSERT of the event. False: the number is there.
+  /// Runs the INSERT of the event. Returns false if its event number exists already.
   virtual bool insert(Statement& row, const NewEvent& event) = 0;
 
-  /// Locks the note, which is there, to the end of the transaction. False: another transaction has locked it. A
+  /// Locks an existing metadata entry until the transaction ends. Returns false if another transaction holds it. A
   /// database that has one writer at a time has nothing to do.
   [[nodiscard]] virtual bool lock_note(const std::string& /*name*/, bool /*waits*/) { return true; }
-  /// The failure of an UPDATE is the fault of a row: a constraint or a trigger has refused it.
+  /// Returns whether an UPDATE has failed because a constraint or a trigger refused a row.
   [[nodiscard]] virtual bool is_refusal(const StorageError& error) const { return error.code() == ErrorCode::invalid; }
-  /// A refusal may have rolled back more than its statement.
+  /// Returns false if a refusal has rolled back the whole transaction, and not only its statement.
   [[nodiscard]] virtual bool is_in_transaction() const { return true; }
 
   [[nodiscard]] std::optional<Event> find_archived(std::string_view event_no);
   [[nodiscard]] std::vector<Finding> table_findings();
-  /// What may go unsent or be sent in another form than its writer means.
+  /// Warns of a mapping under which rows may stay unsent, or be sent in another form than their writer means.
   [[nodiscard]] std::vector<std::string> mapping_warnings();
-  /// The status of some row that the model says nothing of.
+  /// Returns the status of some row that the mapping does not know, or nullopt if there is no such row.
   [[nodiscard]] std::optional<std::string> unknown_status();
   void forget(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
-  /// What is wrong with the first so many unfinished rows.
+  /// Reports the invalid rows within the first `among` unfinished ones.
   [[nodiscard]] Finding row_finding(std::int64_t among);
   [[nodiscard]] ClaimResult finished(ClaimResult claimed, bool more);
 
-  // How rows get into the delivery table, and out of it: adopted_registration.cpp. A result says whether there may be
-  // more.
-  /// Only where the key is the events' id.
+  // Adding rows to the delivery table, and removing them: adopted_registration.cpp. The first two functions return
+  // whether unregistered rows may remain.
+  /// Limits a search to some keys. It applies only where the key is the event id.
   struct KeyRange {
     std::optional<std::int64_t> behind{};
     std::optional<std::int64_t> last{};
@@ -133,23 +136,23 @@ class AdoptedStore : public Table {
   bool bring_in(const ClaimRequest& request, bool waits);
   bool look_at_all(const ClaimRequest& request);
   [[nodiscard]] bool lock_registration(bool waits);
-  /// The key up to which a chunk of pending rows lies behind the registered ones. nullopt: there are not so many.
+  /// Returns the last key of the next chunk of unregistered pending rows, or nullopt if less than a chunk is left.
   [[nodiscard]] std::optional<std::int64_t> end_of_next_part();
-  /// Adds the place that {up_to} has, if it has one.
+  /// Binds the parameter of the fragment {up_to}, if that has one.
   Statement& add_last_key(Statement& statement, const KeyRange& range) const;
-  /// The first unregistered rows in the range; how many.
+  /// Registers the first `most` unregistered rows in the range, and returns how many there were.
   std::size_t register_rows(Duration lease, std::size_t most, KeyRange range);
   void tidy();
-  /// Returns those that it has forgotten.
+  /// Deletes the delivery rows whose ids `search` returns, and returns the ids that it has deleted.
   std::vector<std::int64_t> forget_found(const std::function<std::vector<std::int64_t>()>& search);
   void forget_replaced(const KeyRange& range);
-  /// What registering or refreshing has marked as unfit, in the same transaction.
+  /// Marks as dead, and returns, the rows that this transaction has found invalid while registering or refreshing them.
   std::vector<Event> give_up_flawed();
 
-  // How rows learn what became of their events: adopted_show.cpp.
+  // Writing the delivery state back to the application's rows: adopted_show.cpp.
   /// Returns those that were refused.
   std::vector<std::int64_t> show_or_give_up(std::span<const std::int64_t> ids, bool are_settled = false);
-  /// Why the database refuses to show the event; nullopt: it is shown.
+  /// Writes one event's state back. Returns the database's reason if it refuses that, and otherwise nullopt.
   std::optional<std::string> refusal_of(std::int64_t id);
   void give_up_refused(std::int64_t id, const std::string& why);
   /// A row of adopted_flawed or adopted_given_up.
@@ -166,10 +169,10 @@ class AdoptedStore : public Table {
   Statements rows_;
   Statements upkeep_;
   std::map<View, Statements> views_;
-  std::vector<Event> dead_;      ///< given up without an attempt, for the next claim to tell
+  std::vector<Event> dead_;      ///< Events that died without an attempt. The next claim reports them.
   bool complete_{false};         ///< everything up to newest_ was registered once
-  std::int64_t newest_{0};       ///< only where the key is the events' id: others do not rise
-  bool may_have_missed_{false};  ///< there was a commit since the last look at all rows
+  std::int64_t newest_{0};       ///< It is used only if the key is the event id.
+  bool may_have_missed_{false};  ///< There was a commit since the last full scan.
   bool has_enough_{false};       ///< the last claim got all that it asked for
   bool was_locked_out_{false};   ///< another connection was registering rows when this one wanted to
   std::size_t chunk_{0};

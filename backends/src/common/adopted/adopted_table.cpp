@@ -1,3 +1,5 @@
+// The part of AdoptedTable that checks whether the user's mapping fits an application's existing ("adopted") table,
+// finds the index that serves the search for new rows, and prepares the values of appended events.
 #include "common/adopted/adopted_table.hpp"
 
 #include <algorithm>
@@ -12,7 +14,7 @@ namespace {
 
 using Values = std::vector<std::string>;
 
-/// What an event need not say: where the table has no column for it, it must not.
+/// The optional fields of an event. If the table has no column for one, an appended event must leave it unset.
 constexpr std::array<std::string_view, 6> kLeftOut{"topic",    "routing_key", "event_headers",
                                                    "trace_id", "remark",      "next_retry_time"};
 
@@ -75,8 +77,8 @@ void AdoptedTable::check_status() const {
         refuse_table(model_, "its column '" + status.name + "' can't be '" + value + "': it is " + status.type);
 }
 
-// An index that begins with the status finds new rows beside any number of delivered ones; when the order follows, or
-// the key as the end of every index does, it also gives them in order.
+// An index that begins with the status finds new rows without reading the delivered ones. It also returns them in order
+// if the ordering column comes next, or if that is the primary key, with which every index implicitly ends.
 void AdoptedTable::find_indexes() {
   const std::string& status = mapped(status_name()).name;
   const std::string& order = model_.order.empty() ? key_.front() : model_.order;
@@ -110,7 +112,7 @@ bool AdoptedTable::has_unique_number() const {
                      [&](const TableFacts::Index& one) { return one.unique && one.columns == number; });
 }
 
-/// What an appended event says of itself, by column.
+/// Returns the name and the value of each field that an appended event can set.
 std::vector<std::pair<std::string_view, AdoptedTable::Value>> AdoptedTable::fields_of(const NewEvent& event,
                                                                                       Timestamp now) {
   const auto optional = [](const auto& field) { return field ? Value(*field) : Value(nullptr); };

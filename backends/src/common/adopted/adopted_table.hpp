@@ -1,5 +1,10 @@
 #pragma once
-// An adopted table as SQL: what the database says of it, whether waybill can work on it, and the texts that do.
+// Translates the user's mapping (a TableModel) of an application's existing ("adopted") table into SQL.
+//
+// Waybill's queries are written for its own outbox. To run them on another table, AdoptedTable supplies an SQL
+// expression for each field and each status, and fills those into the queries' placeholders. In that SQL, `t` is the
+// application's table. `d` is the delivery table, where a row is "registered" to hold its leases and retries. See
+// docs/contributing/existing-tables.md.
 
 #include <cstddef>
 #include <map>
@@ -19,13 +24,13 @@
 
 namespace waybill::backends {
 
-/// The model with its columns spelt as the table has them, and those of its paths listed under within(). Throws
-/// StorageError `schema` when one is not there.
+/// Returns the model with its column names in the table's letter case. A column that holds a field within its JSON is
+/// listed under within(). Throws StorageError `schema` if a column is missing.
 [[nodiscard]] TableModel spelt_as_in(const TableFacts& facts, TableModel model);
 /// The columns that tell the table's rows apart. Throws StorageError `schema` when there are none.
 [[nodiscard]] std::vector<std::string> key_of(const TableFacts& facts, const TableModel& model);
 
-/// A model and the table it describes, found to fit. Immutable.
+/// A mapping that has been checked against its table, with the SQL fragments that follow from both. Immutable.
 class AdoptedTable {
  public:
   /// Throws StorageError `schema`, with what is wrong and what to do. Where `facts` are those of a table of copies,
@@ -53,8 +58,8 @@ class AdoptedTable {
   [[nodiscard]] bool has(std::string_view column) const { return model_.columns.count(std::string(column)) != 0; }
   /// The table has a unique event number: events can be appended, and compared with what is there.
   [[nodiscard]] bool has_unique_number() const;
-  /// The table has an archive and daily counts: it is the biz_message_event that `waybill init` makes, or on a server
-  /// the seed's. Somebody's own in a SQLite file may have times of any kind.
+  /// Returns whether the table has an archive and daily counts. Only biz_message_event has them, and in SQLite only if
+  /// its times are in Waybill's format.
   [[nodiscard]] bool has_archive() const;
   /// An INSERT of one event with the columns that the table has; appended() gives its values in order. Throws
   /// StorageError `invalid` when the table has no unique event number.
@@ -62,23 +67,24 @@ class AdoptedTable {
   using Value = std::variant<std::nullptr_t, std::int64_t, std::string_view, Timestamp>;
   /// Throws InvalidEvent for a field that is set and has no column. The values refer to the event.
   [[nodiscard]] std::vector<Value> appended(const NewEvent& event, Timestamp now) const;
-  /// What became of an appended event; content counts as far as the table keeps it. Throws StorageError `invalid` when
-  /// the row can't be read.
+  /// Returns the result of an append. A duplicate is compared only in the fields that the table stores. Throws
+  /// StorageError `invalid` if the row can't be read.
   [[nodiscard]] AppendResult judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const;
 
-  /// The texts of the outbox, on the delivery table.
+  /// Returns the substitutions that make the outbox's queries work on the delivery table.
   [[nodiscard]] TableTexts delivery_texts() const;
-  /// Where the event of this number may be, the likeliest first: views with their parameters, which may be any bytes.
+  /// Returns the views in which to search for this event number, the likeliest first. Each comes with its parameter,
+  /// which may be any bytes.
   [[nodiscard]] std::vector<std::pair<View, std::string>> places_of(std::string_view event_no) const;
-  /// The columns' types allow a row that can't be an event.
+  /// Returns whether the columns' types allow a row that is not a valid event.
   [[nodiscard]] bool may_have_flaws() const { return parts_.at("flaw") != "NULL"; }
-  /// The texts of the outbox that only read, on the table and the delivery table together. Without key_is_id() only
-  /// registered rows have an id.
+  /// Returns the substitutions that make the outbox's read-only queries work on the join of both tables. Without
+  /// key_is_id(), only registered rows have an id.
   [[nodiscard]] TableTexts view_texts(View view) const;
-  /// The texts of the outbox that look after finished events, on the table itself and what is beside it; for
-  /// has_archive(). Its counters are there for every table, under `scope`.
+  /// Returns the substitutions that make the maintenance queries work on the table itself and its archive, which needs
+  /// has_archive(). Counters work for every table, and are kept under `scope`.
   [[nodiscard]] TableTexts upkeep_texts(const std::string& scope) const;
-  /// A text that is about adopted tables: `{source}`, `{delivery}`, `{key}` and so on.
+  /// Fills this table's fragments into a query: `{source}`, `{delivery}`, `{key}` and so on.
   [[nodiscard]] std::string render(std::string_view text) const;
 
   /// CREATE TABLE of the delivery table.
@@ -87,15 +93,15 @@ class AdoptedTable {
   [[nodiscard]] static std::string render_delivery(std::string_view text, const TableModel& model,
                                                    const std::string& key_definition = {},
                                                    const std::string& key_constraint = {});
-  /// A row has a status that the model says nothing of.
+  /// Throws the error for a row whose status the mapping does not know.
   [[noreturn]] void refuse_status(std::string_view value) const;
   /// Throws StorageError `invalid` when no column tells when a row was finished.
   void require_finished_time() const;
-  /// Throws StorageError `invalid` unless it can be used so.
+  /// Throws StorageError `invalid` if the table does not support that use.
   void require(Table::Use use) const;
 
-  /// What `doctor` says, and the log when a store is opened: does an index serve the search for new rows? Whether a
-  /// partial index does is taken from the database's `plan` of that search.
+  /// Reports whether an index serves the search for new rows, and whether a column gives their order. Whether a partial
+  /// index serves is taken from the database's `plan` of that search.
   [[nodiscard]] std::vector<Finding> findings(std::string_view plan) const;
 
  private:

@@ -1,3 +1,5 @@
+// Implements NewEventCursor, which lets a claim skip a long run of blocked new events instead of reading it each time.
+// The header explains its terms: walk, tail, sweep and hint.
 #include "common/claim/new_event_cursor.hpp"
 
 #include <algorithm>
@@ -12,7 +14,7 @@ namespace {
 /// A sweep is paced by the rows that it walks and by the store's time, so that a simulation can repeat it.
 constexpr Duration kTimePerRow{3};
 constexpr Pacing kCursorPacing{10, Duration{0}, std::chrono::seconds{60}};
-constexpr int kHalvingsAfterFind = 4;  // each sweep in vain takes one back
+constexpr int kHalvingsAfterFind = 4;  // Each sweep that finds nothing undoes one.
 constexpr std::size_t kMostHints = 10000;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
@@ -32,7 +34,7 @@ std::optional<Duration> NewEventCursor::sweep_due_in(Timestamp now) const noexce
 }
 
 void NewEventCursor::hint(std::int64_t event_id) {
-  if (event_id >= tail_) return;  // so are its followers
+  if (event_id >= tail_) return;  // Its successors are in the tail, which is read anyway.
   if (hints_.size() < kMostHints)
     hints_.push_back(event_id);
   else
@@ -95,7 +97,7 @@ std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
 void NewEventCursor::end_sweep(Timestamp now) {
   const bool found = std::exchange(sweep_found_, false);
   rest_halvings_ = found ? kHalvingsAfterFind : std::max(rest_halvings_ - 1, 0);
-  // What it took may have been rolled back, and would then be behind it.
+  // The claims of this sweep may have been rolled back, so another sweep must check those rows.
   if (std::exchange(sweep_was_asked_, false) && found) sweep_again_ = true;
   rest(now);
   if (sweep_walked_ < kQuantum) tail_ = 0;
@@ -109,7 +111,7 @@ void NewEventCursor::rest(Timestamp now) {
   sweep_rest_until_ = now + kCursorPacing.pause_after(kTimePerRow * rows) / (1 << halvings);
 }
 
-// The run of events in front of the cursor that became free by what we settled.
+// Claims the events before the cursor that this relay's own settlements have unblocked.
 std::size_t NewEventCursor::take_hinted(Rows& rows, std::size_t most) {
   std::size_t taken = 0;
   while (!hints_.empty() && taken < most) {

@@ -1,6 +1,6 @@
 #pragma once
-// Keeps a claim short when many new events in front may not be taken: blocked behind their aggregate's head, or on a
-// route that is down.
+// Keeps a claim fast when many new events at the front of the table can't be claimed, because they wait for an earlier
+// event of their aggregate or because their destination is down.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,17 +12,19 @@
 
 namespace waybill::backends {
 
-/// One relay's view of the new events, in id order. Thread-confined.
+/// One relay's position among the new events, in the order of their ids. Thread-confined.
 ///
-/// As long as few rows have to be passed over, a claim walks them each time and sees everything. When it has passed
-/// kQuantum of them it stops, remembers where (take() says "more", so the caller comes back at once), and from then on
-///  - the tail goes on behind that place, where new events arrive;
-///  - events that this instance's own settlements set free are found through hints (their aggregates);
-///  - a sweep walks the rows in front again, kQuantum at a time, for what others set free; it rests in proportion to
-///    what it walked, in between while the tail keeps claims full, else at its end; and when little is left in front,
-///    the cursor is given up again;
-///  - a sweep that finds something shortens the next few rests: where an aggregate's events alternate between workers,
-///    each of them is found by a sweep.
+/// While few rows are blocked, each claim scans from the first row. Once a scan (a "walk") has skipped kQuantum rows,
+/// it stops and sets the cursor there, and take() tells the caller to come back at once. From then on a claim looks in
+/// three places:
+/// - It follows "hints": the ids of events that this relay has settled, whose aggregates may now be unblocked.
+/// - A "sweep" rereads the rows before the cursor, kQuantum at a time, to find those that others have unblocked.
+/// - It reads the "tail": the rows after the cursor, where new events arrive.
+///
+/// A sweep pauses in proportion to the rows that it has skipped: between its steps while the tail fills every claim,
+/// and otherwise at its end. A sweep that finds an event shortens the next few pauses, because an aggregate whose
+/// events alternate between workers needs a sweep for each event. When few blocked rows are left, the cursor is
+/// dropped.
 class NewEventCursor {
  public:
   static constexpr std::size_t kQuantum = 1000;  ///< rows a claim passes over per walk: about 3 ms
@@ -34,35 +36,35 @@ class NewEventCursor {
     std::size_t taken{0};
   };
 
-  /// The rows, as a store knows them. When a claim's bytes are spent, all of `most` count as taken.
+  /// The scans that each store implements. When a claim's bytes are spent, all of `most` count as taken.
   class Rows {
    public:
     virtual ~Rows() = default;
-    /// Takes at most `most` of those with after < id <= until, and passes over kQuantum at most.
+    /// Claims at most `most` events with after < id <= until, and skips at most kQuantum blocked ones.
     virtual Walk walk(std::int64_t after, std::int64_t until, std::size_t most) = 0;
-    /// Takes at most `most` from the front of the last hint's aggregate, not beyond `until`; how many. The other hints
-    /// come next, so a store may read ahead for them.
+    /// Claims at most `most` events from the front of the last hint's aggregate, up to the id `until`, and returns
+    /// their number. The other hints come next, so a store may read ahead for them.
     virtual std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) = 0;
   };
 
-  /// Takes at most `most`; true when it stopped before all was seen.
+  /// Claims at most `most` events. Returns true if it stopped before it had seen all rows.
   [[nodiscard]] bool take(Rows& rows, Timestamp now, std::size_t most);
-  /// True when rows in front are passed by: then hint() should hear of settled events.
+  /// Returns whether the cursor is set. The caller should then report settled events with hint().
   [[nodiscard]] bool engaged() const noexcept { return tail_ != 0; }
-  /// Where the tail is; 0: there is no cursor.
+  /// Returns the id after which the tail begins, or 0 if the cursor is not set.
   [[nodiscard]] std::int64_t place() const noexcept { return tail_; }
-  /// The next take() begins there unless it has a cursor, and sweeps what is in front.
+  /// Makes the next take() set the cursor to this id, unless it is set already. The sweep covers the earlier rows.
   void resume_at(std::int64_t place) noexcept { resumed_ = place; }
-  /// The event's aggregate moved: a follower in front of the cursor may be free.
+  /// Reports that the event was settled, so the next event of its aggregate may be claimable before the cursor.
   void hint(std::int64_t event_id);
-  /// Something in front may have changed (a requeue, say): look again from the start.
+  /// Drops the cursor, because an earlier row may have become claimable, as after a requeue.
   void start_over() noexcept;
-  /// The same for what may happen all the time: the tail keeps its place, and whole sweeps follow without a rest until
+  /// A cheaper start_over() for frequent causes: the cursor stays, and sweeps follow each other without a pause until
   /// one finds nothing.
   void sweep_again() noexcept { sweep_again_ = true; }
-  /// Any row may have changed since the last take(). Only for a store that knows; others must be polled.
+  /// Reports that any row may have changed since the last take(). A store that can't tell must be polled instead.
   void note_change() noexcept { changed_ = true; }
-  /// How long until the sweep that note_change() has made necessary; nothing when none is.
+  /// Returns the time until the sweep that note_change() has made necessary, or nullopt if none is needed.
   [[nodiscard]] std::optional<Duration> sweep_due_in(Timestamp now) const noexcept;
 
  private:

@@ -9,7 +9,7 @@
 namespace waybill::backends {
 namespace {
 
-/// + a hash of a claim's terms. The id at which ordered claims go on after a restart, by relays.
+/// Holds the id at which ordered claims continue after a restart. Its name ends in a hash of describe_claim_kind().
 constexpr Note<std::int64_t> kCursorNote{
     "cursor ", [](std::string_view text) { return detail::parse_number<std::int64_t>(text).value_or(0); },
     [](const std::int64_t& id) { return std::to_string(id); }};

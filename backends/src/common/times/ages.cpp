@@ -32,8 +32,8 @@ std::string wrong_times_note(const std::vector<WrongTimes>& all) {
   return note;
 }
 
-/// `FROM UNTIL KNOWN` for each span in which the clock was wrong, by whoever notices. Lost: retention may remove the
-/// events of that span early.
+/// Holds three times for each WrongTimes, and is written by any process that notices a wrong clock. If the entry is
+/// lost, retention may remove the events of those ranges too early.
 constexpr Note<std::vector<WrongTimes>> kWrongTimesNote{"wrong times", wrong_times_in, wrong_times_note};
 
 std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilter filter, IEventRepository& store,
