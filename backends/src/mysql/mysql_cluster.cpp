@@ -1,4 +1,5 @@
-// The findings of `doctor` about Galera clusters and replication.
+// The checks that `waybill doctor` runs on a Galera cluster or a replicated MySQL server. They look for settings with
+// which events could be lost, repeated or reordered.
 
 #include <map>
 #include <optional>

@@ -1,5 +1,6 @@
 #pragma once
-// The intended shape of waybill's tables in MySQL, and the repair of a table that differs.
+// Says which columns and keys (the "shape") Waybill's tables should have in MySQL or MariaDB, and repairs a table
+// that differs, as after an ORM's automatic migration. It also renders the schema scripts for either server.
 
 #include "common/schema/drift.hpp"
 #include "mysql/mysql_connection.hpp"

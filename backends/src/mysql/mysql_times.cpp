@@ -1,4 +1,6 @@
-// Converts a store's tables to the configured time zone, and follows when another program has done so.
+// Converts the times in Waybill's MySQL tables to the configured time zone, and sets the columns' defaults to match
+// (see mysql_zone.hpp). The zone in use is recorded in a metadata entry, by which a connection notices when another
+// process has converted the tables.
 
 #include "mysql/mysql_times.hpp"
 

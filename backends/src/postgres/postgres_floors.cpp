@@ -1,6 +1,6 @@
 // Keeps the index scans of a claim short on PostgreSQL, where settled events leave dead entries at the start of the
-// indexes until a vacuum. The scans start at a "floor": an id below which no event is waiting. An occasional "sweep"
-// from the very start finds rows that have appeared below it.
+// indexes until a vacuum. The scans start at a "floor": an id below which no event is waiting. An occasional full
+// scan (a "sweep") finds rows that have appeared below it.
 
 #include "postgres/postgres_floors.hpp"
 

@@ -16,8 +16,8 @@ namespace waybill::postgres {
 ///
 /// Starting after the last claimed id would be wrong, because a transaction with a lower id may commit later. So a
 /// floor passes an id only when its row is settled, or when every transaction has ended that was writing to the table
-/// when a higher id was visible. Rows can still appear below the floor, if a writer supplies its own id or a status is
-/// set by hand. A paced sweep from the start finds those. So a floor is only a hint, and no check of ordering may use
+/// when a higher id was visible. Rows can still appear below the floor, if a writer supplies its own id or a status
+/// is set by hand. An occasional full scan finds those. So a floor is only a hint, and no check of ordering may use
 /// it.
 class ClaimScanFloors {
  public:

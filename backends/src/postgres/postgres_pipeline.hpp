@@ -14,6 +14,8 @@ namespace waybill::postgres {
 using Result = std::unique_ptr<PGresult, decltype(&PQclear)>;
 
 /// A statement with its parameters as text. Its results are binary, so no setting of the session changes them.
+/// Waybill's sessions turn sequential scans and some joins off, so that a plan does not depend on the table's
+/// statistics. A "report" is a statement that is exempt from that, because its SQL has the comment `report`.
 struct Request {
   std::string sql{};
   std::vector<Oid> types{};

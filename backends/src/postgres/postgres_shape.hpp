@@ -1,5 +1,6 @@
 #pragma once
-// The intended shape of waybill's tables in PostgreSQL, and the repair of a table that differs.
+// Says which columns and keys (the "shape") Waybill's tables should have in PostgreSQL, and repairs a table that
+// differs, as after an ORM's automatic migration.
 
 #include "common/schema/drift.hpp"
 #include "postgres/postgres_statement.hpp"

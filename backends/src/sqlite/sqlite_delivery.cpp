@@ -1,8 +1,9 @@
-// Appends, claims and settles events in a SQLite file (see sqlite_operations.hpp).
+// Appends and claims events in a SQLite file, and settles them, that is, records the outcomes of their deliveries
+// (see sqlite_operations.hpp).
 //
-// Two concerns shape it. On a nearly full disk a batch may not fit, so writes are repeated with fewer events. And under
-// the profile `device`, which spares flash memory, some commits are not synced and a probe's claim is not written at
-// all.
+// Two concerns shape the code. On a nearly full disk a batch may not fit, so writes are repeated with fewer events.
+// And the profile `device` spares flash memory: some commits are not synced, and the claim of a "probe" (a single
+// event that tests whether a destination is up again) is written only if its outcome changes the row.
 
 #include <sqlite3.h>
 

@@ -1,5 +1,5 @@
-// Implements Pace, which makes Waybill pause after it has held SQLite's write lock for a while. SQLite has no queue for
-// that lock, so other programs would otherwise hardly ever get it.
+// Makes Waybill pause after it has held SQLite's write lock for a while. SQLite has no queue for that lock, so other
+// programs would otherwise hardly ever get it.
 
 #include "sqlite/sqlite_pace.hpp"
 

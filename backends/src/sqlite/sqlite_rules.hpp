@@ -1,5 +1,6 @@
 #pragma once
-// Converts between the rules that a SQLite file keeps and SqliteOptions (see common/rules/option_rules.hpp).
+// Converts between SqliteOptions and the rules of a SQLite file, which are the settings that are kept in the store
+// itself (docs/concepts/rules.md). common/rules/option_rules.hpp has the part that all databases share.
 
 #include "common/rules/option_rules.hpp"
 #include "waybill/backends/sqlite.hpp"

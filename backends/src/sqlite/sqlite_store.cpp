@@ -51,8 +51,9 @@ Pace::Time thread_time() {
                                                 std::chrono::nanoseconds{time.tv_nsec});
 }
 
-/// Reports its lifetime to the Pace as time holding the write lock, so create it once the lock is held. It writes the
-/// Pace to `PATH-mark` only when other processes need it, so that an idle relay's checks write nothing.
+/// Reports its lifetime to the pacer (sqlite_pace.hpp) as time holding the write lock, so create it once the lock is
+/// held. It writes the pacer's state to `PATH-mark` only when other processes need it, so that an idle relay's checks
+/// write nothing.
 class PacedHold {
  public:
   PacedHold(WriterQueue& writers, Connection& connection, HighMark& mark)

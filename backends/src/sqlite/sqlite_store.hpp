@@ -1,5 +1,7 @@
 #pragma once
-// An open SQLite file: how a write gets the lock without starving others, and gets room on a full disk.
+// Declares sqlite::Store, one open connection to a SQLite file, which runs the transactions of all store operations
+// (sqlite_operations.hpp). It shares the write lock fairly with other programs, keeps working on a full disk, and
+// reopens or recovers the file after an error.
 
 #include "common/open_store.hpp"
 #include "sqlite/recovery/sqlite_mark.hpp"

@@ -1,5 +1,8 @@
-// No second connection can reach a `:memory:` database, and a test's rows have the times of the system's clock. So the
-// test relay works on a copy of the outbox in memory, and changes go both ways between its steps.
+// Implements SqliteTestRelay, with which an application's tests deliver the events in their own SQLite connection.
+//
+// An ordinary relay would not do: no second connection can reach a `:memory:` database, and the test's rows have
+// times of the system clock instead of the test's clock. So the test relay works on an in-memory copy of the outbox,
+// and changes are synchronised in both directions between its steps.
 
 #include "waybill/backends/sqlite_testing.hpp"
 

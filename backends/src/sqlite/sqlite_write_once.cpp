@@ -1,5 +1,6 @@
-// The reads of write-once delivery from SQLite, which common/claim/write_once_rows.hpp explains. Its write,
-// complete_events(), is in sqlite_delivery.cpp.
+// The queries with which write-once delivery reads new events from SQLite without claiming them
+// (docs/concepts/write-once.md, and common/claim/write_once_rows.hpp for the code). The single write that follows a
+// delivery, complete_events(), is in sqlite_delivery.cpp.
 
 #include "common/claim/write_once_rows.hpp"
 #include "sqlite/sqlite_operations.hpp"

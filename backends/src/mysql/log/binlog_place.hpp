@@ -1,5 +1,6 @@
 #pragma once
-// A place in a binary log. Its file and offset are valid on one server only, and its GTIDs on the replicas too.
+// Represents a position in the binary log of MySQL or MariaDB. It has two parts: a file name with an offset, which
+// are valid on one server only, and a set of global transaction ids (GTIDs), which is valid on its replicas too.
 
 #include <map>
 

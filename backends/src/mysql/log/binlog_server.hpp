@@ -1,5 +1,9 @@
 #pragma once
-// The queries that a source sends to a MySQL or MariaDB server, apart from reading the log itself.
+// The SQL queries that a reader of the binary log sends to a MySQL or MariaDB server, apart from streaming the log
+// itself.
+//
+// MySQL has no replication slots. Here "slot" is only the name that identifies a log source (the URL option `slot`),
+// and the slot's lock is a GET_LOCK() lock that keeps a second reader of that source out.
 
 #include "log/log_reader.hpp"
 #include "mysql/log/binlog_place.hpp"

@@ -1,4 +1,6 @@
-// A delayed event whose row is missing is cancelled only if the binary log has the row's DELETE.
+// The part of MysqlReader that finds DELETEs in the binary log. An application cancels a delayed event (one that is
+// due in the future) by deleting its row. But a missing row alone is no proof of that, so the event is cancelled only
+// if the log has the row's DELETE.
 //
 // The stream reaches each DELETE in the order of the log, and the batch then names the row, so that its event is looked
 // up at once. But an event can become due before the stream has come that far, as after a stop or while the store is

@@ -1,6 +1,7 @@
 #pragma once
-// Follows the inserts into tables in the binary log of MySQL or MariaDB. mysql_start.cpp finds the place at which to
-// go on, mysql_reader.cpp reads from there, and mysql_deletes.cpp finds the deletions of delayed rows.
+// Declares MysqlReader, which finds new outbox rows in the binary log of MySQL or MariaDB (docs/concepts/log.md). Its
+// methods are in three files: mysql_start.cpp finds the position at which to continue, mysql_reader.cpp reads from
+// there, and mysql_deletes.cpp finds the deletions that cancel delayed events.
 
 #include "mysql/log/binlog_history.hpp"
 #include "mysql/log/binlog_stream.hpp"

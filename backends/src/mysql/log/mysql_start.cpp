@@ -1,5 +1,9 @@
-// The start of a MysqlReader: it takes the reader's lock, checks that the position belongs to this server's log, and
-// decides where to continue.
+// The part of MysqlReader that runs before streaming: it takes the reader's lock, checks that the saved position
+// belongs to this server's log, and decides where to continue.
+//
+// The "record" is the reader's row in the table waybill_log_position, which holds a copy of its position. A "gap" is
+// a part of the log that can no longer be read, whose rows are then read from the table. See
+// docs/concepts/log-position.md.
 
 #include "mysql/log/mysql_reader.hpp"
 

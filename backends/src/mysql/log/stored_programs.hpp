@@ -1,6 +1,7 @@
 #pragma once
-// A write that is logged as a statement does not show what its triggers, functions and views have inserted into the
-// outbox. To report such a loss, the source searches their current definitions, as far as its account may see them.
+// Detects events that the binary log may have hidden. If a session's binlog_format is not ROW, the log has only the
+// text of its write, and does not show what triggers, stored functions or views then inserted into the outbox. To
+// report such a loss, the reader searches their current definitions, as far as its account may see them.
 
 #include "common/statements.hpp"
 #include "mysql/log/binlog_statements.hpp"

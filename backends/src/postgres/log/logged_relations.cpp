@@ -48,8 +48,8 @@ SELECT number, relid::bigint, is_root, logs_children, pg_snapshot_xmax(pg_curren
         AND xmin::text <> joined AND age(joined::xid) BETWEEN 0 AND oldest),
     (extract(epoch FROM clock_timestamp()) * 1000000)::bigint
 FROM family ORDER BY is_root DESC)";
-// Returns a relation's "settled" columns: those that have not changed since any unread row was written. The catalogue
-// row of the system column -1 tells when the relation was created.
+// Returns a relation's unchanged columns: those that have not been altered since any unread row was written. The
+// catalogue row of the system column -1 tells when the relation was created.
 constexpr std::string_view kSettledColumns = R"(
 WITH /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
@@ -224,7 +224,7 @@ bool LoggedRelations::has_other_parent(const Relation& relation) {
   return is_late.has_value();
 }
 
-// Detaching a child rewrites the catalogue rows of all its inherited columns. So one settled column proves that the
+// Detaching a child rewrites the catalogue rows of all its inherited columns. So one unchanged column proves that the
 // relation has not been detached.
 bool LoggedRelations::may_have_been_child(const Relation& relation) {
   const std::vector<std::string> shared = mapped_columns(tables_.any(), relation, true);
@@ -320,7 +320,8 @@ LoggedRelations::FollowedRelation LoggedRelations::follow(const Relation& relati
       if (known == oid) type = known_name;
     followed.columns.push_back({.name = column, .type = std::move(type), .collation = {}});
   }
-  // A column that was added after the row was written counts as NULL. A settled column had a value that the log omits.
+  // A column that was added after the row was written counts as NULL. An unchanged column had a value that the log
+  // omits.
   const std::vector<std::string> absent = mapped_columns(table, relation, false);
   if (absent.empty()) return followed;
   if (const auto lost = std::ranges::find_first_of(absent, settled_columns(relation.oid)); lost != absent.end())

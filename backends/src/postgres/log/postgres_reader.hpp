@@ -1,6 +1,8 @@
 #pragma once
-// Follows the inserts into tables by logical replication. postgres_start.cpp finds the place at which to continue,
-// postgres_reader.cpp reads from there, and postgres_shards.cpp adds the new tables of a pattern.
+// Declares PostgresReader, which finds new outbox rows by logical replication (docs/concepts/log.md). It follows one
+// table, or all tables that match a name pattern; the tables being followed are its "members". Its methods are in
+// three files: postgres_start.cpp finds the position at which to continue, postgres_reader.cpp reads from there, and
+// postgres_shards.cpp adds the new tables of a pattern.
 
 #include <deque>
 

@@ -1,4 +1,6 @@
-// Adds a new table of a pattern, while the stream continues for the other tables.
+// The part of PostgresReader that starts following a new table, such as a new shard, whose name matches the source's
+// pattern of tables (docs/concepts/log-tables.md). Meanwhile the stream continues for the "members": the tables that
+// are followed already.
 //
 // The log lacks the rows that the table got before it was published, and the later rows must not overtake those. So the
 // table joins in steps:

@@ -1,5 +1,6 @@
 #pragma once
-// What the shared parts of a log's reader need to know of PostgreSQL.
+// Supplies the PostgreSQL-specific SQL with which the database-independent log reader (logs::LogReader) reads the
+// followed tables and keeps its position.
 
 #include "log/log_reader.hpp"
 

@@ -1,5 +1,10 @@
-// The start of a PostgresReader: it takes the reader's lock, decides where to continue and whether the log has a gap,
-// and creates the publication and the slot if they are missing.
+// The part of PostgresReader that runs before streaming: it takes the reader's lock, decides where to continue, and
+// creates the publication and the slot if they are missing.
+//
+// The "record" is the reader's row in the table waybill_log_position, which holds a copy of its position. A "gap" is
+// a part of the log that can no longer be read, whose rows are then read from the table. See
+// docs/concepts/log-position.md. The "horizon" is explained in postgres_reader.hpp, and the "marker" in
+// replication_slot.hpp.
 
 #include <thread>
 

@@ -1,9 +1,10 @@
 #pragma once
-// The objects that a source has on a PostgreSQL server, apart from its position record: a publication of its tables'
-// inserts, and a logical replication slot.
+// Manages the objects that a log source needs on a PostgreSQL server: a publication of its tables' inserts, and a
+// logical replication slot.
 //
-// A relay with a store in memory, whose account may not write the record, has a third object, the "marker". It is a
-// physical slot that holds no log, and that exists only until the table's existing rows have all been read.
+// A reader may have nowhere to save its position: its store is in memory, and its account may not write the position
+// record (a row of waybill_log_position). It then creates a third object, the "marker". That is a physical slot which
+// holds no log, and which exists only until the table's existing rows have all been read.
 
 #include "log/log_reader.hpp"
 #include "postgres/log/replication_connection.hpp"

@@ -1,4 +1,5 @@
-// `waybill doctor` for SQLite.
+// The checks that `waybill doctor` runs on a SQLite store: the library's version, the journal mode, indexes and query
+// plans, the clock, damage, lost events and disk space. Each returns a Finding, with advice if something is wrong.
 
 #include <sqlite3.h>
 #include <sys/statvfs.h>

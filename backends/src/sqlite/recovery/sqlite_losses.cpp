@@ -1,3 +1,7 @@
+// Detects and reports events that a SQLite store has lost, for example in a power cut. It compares the file's highest
+// event id with the high-water mark in `PATH-mark`. With synchronous=normal it also records the kernel's boot id, to
+// notice that the machine has stopped while the file was open.
+
 #include "sqlite/recovery/sqlite_losses.hpp"
 
 #include <fstream>
@@ -19,7 +23,7 @@ std::string missing_ids(std::int64_t first, std::int64_t last) {
   return "events are missing, those with the ids " + std::to_string(first) + " to " + std::to_string(last);
 }
 
-/// What is known to be lost, or may be, in words; empty: nothing.
+/// Describes the events that are or may be lost. Returns an empty text if there is no sign of a loss.
 std::string losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
   const std::int64_t known = store.session().mark.value();
@@ -35,12 +39,12 @@ void remember_boot(Store& store) {
   const std::optional<std::string> noted = notes::kBoot.find(store);
   if (noted == store.options().boot_id) return;
   if (store.options().durability == Durability::normal) {
-    // This one must not be lost with those it is about.
+    // The boot id is synced, or the power cut that it is meant to reveal could lose it too.
     store.connection().set_durability(Durability::full);
     notes::kBoot.write(store, store.options().boot_id);
     store.connection().set_durability(store.options().durability);
   } else if (noted) {
-    // Unless somebody has written a newer one meanwhile.
+    // The entry is removed only if no other process has replaced it meanwhile.
     store.forget_note(notes::kBoot, *noted);
   }
 }
@@ -62,7 +66,8 @@ void note_gap_in_replay(Statements& statements, Timestamp now) {
     notes::kGone.write(statements, Position{std::max(now, *last + Duration{1}), 0});
 }
 
-// A store that can't be written now (a full disk, a lock) still opens: the next one to open it says it again.
+// A store that can't be written now, because of a full disk or a lock, still opens. The next process to open it then
+// reports the loss again.
 void report_losses(Store& store, const Recovery& recovery) {
   std::string found = recovery.last_id > 0 ? missing_ids(1, recovery.last_id) +
                                                  ": the file was emptied or damaged, and ids begin at 1 again"

@@ -1,3 +1,7 @@
+// Reads and writes the sidecar files of a SQLite store, which sqlite_mark.hpp lists. `PATH-mark` begins with a
+// checksummed record of the highest event id. After it comes the state with which processes pace their use of the
+// write lock (sqlite_pace.hpp).
+
 #include "sqlite/recovery/sqlite_mark.hpp"
 
 #include <fcntl.h>
@@ -16,7 +20,7 @@ constexpr const char* kSuspect = "-suspect";
 struct Record {
   std::int64_t birth{0};
   std::int64_t last_id{0};
-  std::int64_t check{0};  ///< zeros and half a record are no mark
+  std::int64_t check{0};  ///< Tells a valid record from zeros or a partial write.
 };
 
 std::int64_t check_of(const Record& record) { return ~(record.birth ^ record.last_id); }

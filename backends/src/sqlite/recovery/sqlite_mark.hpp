@@ -1,5 +1,9 @@
 #pragma once
-// The high-water mark: what a file can't know about itself.
+// Small sidecar files beside a SQLite store, for facts that must survive damage to the store itself.
+//
+// `PATH-mark` holds the high-water mark: the highest event id that the store has had, by which lost events are
+// detected. `PATH-suspect` asks a relay to check the store for damage, and `PATH-damage` describes damage that could
+// not be repaired.
 
 #include <cstdint>
 #include <string>
@@ -9,11 +13,11 @@
 
 namespace waybill::sqlite {
 
-/// Opens or makes a file beside the store, for writing; -1 when that fails. As SQLite does for its WAL: who may write
-/// the store may write this.
+/// Opens or creates a file beside the store for writing, and returns its descriptor or -1. Like SQLite's WAL, it gets
+/// the store's permissions, so that whoever may write the store may write it too.
 [[nodiscard]] int open_beside(const std::string& store_path, const char* suffix);
 
-/// What the mark beside a file says, of whichever store; 0: nothing.
+/// Returns the id in `PATH-mark`, even if an earlier store at that path has written it, or 0 if there is none.
 [[nodiscard]] std::int64_t marked_id(const std::string& store_path);
 
 /// An append within the application's transaction can't repair the file. It leaves the file `PATH-suspect`, for a
@@ -36,24 +40,25 @@ inline void set_known_damage(const std::string& store_path, const std::string& w
   replace_beside(store_path, "-damage", words);
 }
 
-/// The highest event id a store has had, in `PATH-mark`. A file that lost its WAL or its end, or gave way to an older
-/// copy, is sound for SQLite; the mark tells that events are missing. It is written after the commit and never synced,
-/// so it costs a commit a few microseconds, and is behind the truth rather than ahead of it. Thread-confined; several
-/// processes may write it.
+/// Keeps the highest event id that a store has had in `PATH-mark`. SQLite sees nothing wrong with a file that has
+/// lost its WAL or its end, or was replaced by an older copy, but the mark then shows that events are missing.
+///
+/// The mark is written after the commit and never synced. So it costs a commit only a few microseconds, and may lag
+/// behind the store. Thread-confined, though several processes may write the file.
 class HighMark {
  public:
-  /// `birth` tells the store from another one that was at this path before. Without `writes` the file is only read.
+  /// `birth` tells this store from an earlier one at the same path. Without `writes`, the file is only read.
   HighMark(const std::string& store_path, std::int64_t birth, bool writes);
 
-  /// 0: nothing is known.
+  /// Returns 0 if no id is known.
   [[nodiscard]] std::int64_t value() const noexcept { return value_; }
-  /// A mark that can't be written is no reason to fail: it then knows less.
+  /// A failure to write the file is ignored. The mark then lags, and reveals fewer losses.
   void set(std::int64_t last_id) noexcept;
   void raise(std::int64_t last_id) noexcept {
     if (last_id > value_) set(last_id);
   }
 
-  /// Behind the mark the file has a place for the pace of all processes.
+  /// After the mark, the file holds the write pacing that all processes share (sqlite_pace.hpp).
   [[nodiscard]] Pace pace() const noexcept;
   void set_pace(const Pace& pace) noexcept;
 

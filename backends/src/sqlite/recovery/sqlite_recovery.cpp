@@ -1,3 +1,7 @@
+// Implements the option `recover` for a SQLite store. Under a lock on the store's folder, it checks the file for
+// damage. It then either salvages the file (rebuilds it from what can be read), or quarantines it (renames it to
+// `PATH.corrupt-N` and starts a fresh store). See docs/operating/sqlite-recovery.md.
+
 #include "sqlite/recovery/sqlite_recovery.hpp"
 
 #include <fcntl.h>

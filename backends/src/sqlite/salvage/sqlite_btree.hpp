@@ -69,7 +69,7 @@ struct RowidRange {
   std::int64_t last{INT64_MAX};
 };
 
-/// What could not be read of a tree.
+/// What could not be read of a tree. These parts are also called its "holes".
 struct UnreadableParts {
   std::vector<RowidRange> ranges;  ///< In a tree without rowids, any range means that something is missing.
   std::set<PageNumber> pages;      ///< Each of these lost pages may have been the parent of pages that are intact.

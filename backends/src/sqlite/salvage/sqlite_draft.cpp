@@ -1,5 +1,5 @@
-// Implements Draft, the new database file that is filled with the readable rows of a damaged SQLite file in order to
-// replace it.
+// Fills the "draft": the new database file that gets the readable rows of a damaged SQLite file in order to replace
+// it.
 
 #include "sqlite/salvage/sqlite_draft.hpp"
 

@@ -1,5 +1,6 @@
 #pragma once
-// The draft is the new database file that a salvage fills with the readable rows of a damaged one.
+// Writes the "draft": the new database file that a salvage (the repair of a damaged SQLite file, see
+// sqlite_salvage.hpp) fills with the rows that are still readable.
 
 #include <memory>
 

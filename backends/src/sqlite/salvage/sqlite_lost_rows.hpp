@@ -1,5 +1,6 @@
 #pragma once
-// What a salvage could not save. The ids go into the table waybill_salvage_loss, since there may be any number of them.
+// Records which rows a salvage (the repair of a damaged SQLite file, see sqlite_salvage.hpp) could not save. Their
+// ids go into the table waybill_salvage_loss of the new file (the "draft"), since there may be any number of them.
 
 #include <map>
 #include <set>

@@ -1,5 +1,6 @@
 #pragma once
-// The pages of a database file, read without SQLite's help: sqlite.org/fileformat.html.
+// Reads the header and the pages of a SQLite file and its WAL directly, because SQLite may refuse a file that is
+// damaged. The format is described at sqlite.org/fileformat.html.
 
 #include <cstdint>
 #include <optional>

@@ -1,6 +1,7 @@
 #pragma once
-// Carries tables and their indexes over to a draft page by page. No row is looked at and no definition is run, so
-// whatever the application has stored stays as it is, in the application's own order.
+// Copies tables and their indexes, page by page, from a damaged SQLite file to the new file (the "draft") that will
+// replace it. No row is interpreted and no CREATE statement is run, so the copy needs none of the application's
+// functions or collations, and its data and index order stay exactly as they are.
 
 #include "sqlite/salvage/sqlite_plan.hpp"
 

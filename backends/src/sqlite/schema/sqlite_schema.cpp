@@ -1,3 +1,7 @@
+// Implements `waybill init` for SQLite: it runs the migrations, creates missing tables and indexes, and repairs
+// altered tables. It can also return that work as an SQL script or as a plan. To find what is missing, it runs the
+// schema on an empty database in memory and compares the two.
+
 #include "sqlite/schema/sqlite_schema.hpp"
 
 #include <SQLiteCpp/Database.h>
@@ -27,7 +31,7 @@ std::map<std::string, std::string> tables_of_parts(Statements& statements) {
   return tables;
 }
 
-/// SQLite itself says what a script makes: it runs in memory, where nothing is yet.
+/// Runs the script on an empty database in memory, and returns those of the resulting objects that the file lacks.
 std::vector<MissingPart> missing_of(Statements& statements, const std::string& script) {
   const SQLite::Database memory(":memory:", SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE);
   Statements fresh(driver_of(memory.getHandle()));
@@ -44,7 +48,8 @@ std::vector<MissingPart> missing_of(Statements& statements, const std::string& s
   return own_parts(statements, shape_rules(), std::move(missing));
 }
 
-/// The statements name their indexes, so no index can have another name.
+/// Like missing_of(), but throws if another table's index has the name of a missing one. Waybill's queries name their
+/// indexes, so no other name can be used instead.
 std::vector<MissingPart> missing_with_free_names(Statements& statements, const std::string& script) {
   std::vector<MissingPart> missing = missing_of(statements, script);
   const std::map<std::string, std::string> there = tables_of_parts(statements);
@@ -75,7 +80,7 @@ void run_migrations(Statements& statements, std::size_t found) {
 void migrate(backends::InitRun& run, const SqliteOptions& options) {
   Statements& statements = run.statements();
   const std::size_t found = known_version(statements, "the store");
-  // Its times would be in a form of its own, and so would its writers'.
+  // A table that the application made may store times in another format than Waybill's, so it is not taken over.
   if (found == 0 && has_table(statements, backends::kOutboxName) && !has_table(statements, "waybill_schema"))
     throw StorageError(ErrorCode::schema,
                        "the table biz_outbox_event that is there was not made by waybill, or waybill_schema is lost; "
@@ -105,9 +110,9 @@ void run_init(backends::InitRun& run, const SqliteOptions& options,
 void create_tables(SqliteOptions options) {
   options.mode = OpenMode::create;
   Connection connection(options);
-  // A table that is made anew must not take the rows with it that refer to it.
+  // Rebuilding a table drops the old one, which must not cascade to the rows that refer to it.
   connection.statements().driver().execute("PRAGMA foreign_keys = OFF", "migrate");
-  // Nothing is said of changes that are rolled back.
+  // Log lines are held back until the commit, so that no change is reported that is then rolled back.
   std::vector<std::pair<LogLevel, std::string>> lines;
   const auto say = [&] {
     for (const auto& [level, line] : std::exchange(lines, {}))

@@ -1,21 +1,23 @@
 #pragma once
-// Tables: creating, migrating, checking.
+// Creates and migrates Waybill's tables in a SQLite file, and finds the tables and indexes that a file lacks.
 
 #include "common/table.hpp"
 #include "sqlite/sqlite_connection.hpp"
 
 namespace waybill::sqlite {
 
-/// Runs the migrations that are missing, makes what the store has lost of the others and mends what tools have altered,
-/// in one transaction; then the delivery tables. Idempotent. Throws `schema` for a future version.
+/// In one transaction, runs the pending migrations, recreates lost tables and indexes, and repairs tables that other
+/// tools have altered. Then creates the delivery tables. Idempotent. Throws StorageError `schema` if the file has a
+/// newer schema version than this build knows.
 void create_tables(SqliteOptions options);
-/// What the store lacks of the schema that its table works with.
+/// Returns the tables and indexes that this table needs and the store lacks.
 [[nodiscard]] std::vector<backends::MissingPart> missing_parts(backends::Table& table);
-/// What the file lacks of all that a plain `init` creates, in the order of creation.
+/// Returns what the file lacks of everything that a plain `init` creates, in the order of creation.
 [[nodiscard]] std::vector<backends::MissingPart> missing_own_parts(Statements& statements);
-/// By its name in the texts, on the table that `statements` are about.
+/// `name` is the index's name as Waybill's SQL texts spell it. It is translated for the table that `statements`
+/// serve.
 [[nodiscard]] bool has_index(Statements& statements, std::string_view name);
-/// Runs `create` unless it is there.
+/// Runs `create` unless the index exists.
 void ensure_index(Statements& statements, std::string_view name, std::string_view create);
 
 }  // namespace waybill::sqlite

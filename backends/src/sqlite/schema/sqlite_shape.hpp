@@ -1,5 +1,6 @@
 #pragma once
-// The intended shape of waybill's tables in SQLite, and the rebuild of a table that differs.
+// Says which columns and keys (the "shape") Waybill's tables should have in SQLite, and rebuilds a table that
+// differs, as after an ORM's automatic migration.
 
 #include "common/schema/drift.hpp"
 #include "sqlite/sqlite_connection.hpp"

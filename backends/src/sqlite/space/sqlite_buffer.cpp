@@ -1,3 +1,6 @@
+// Enforces the limits `max_events` and `max_bytes` of a SQLite store. It purges finished events first, and then drops
+// undelivered ones or refuses the append. sqlite_buffer.hpp explains the order, and the terms "class" and "owed".
+
 #include "sqlite/space/sqlite_buffer.hpp"
 
 #include <algorithm>
@@ -16,7 +19,7 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-constexpr std::int64_t kBatch = 10;  // rows removed at a time: few more than needed, and little for the WAL
+constexpr std::int64_t kBatch = 10;  // Small, to remove few rows too many and keep the WAL short.
 
 using Ids = std::vector<std::int64_t>;
 using backends::Drops;
@@ -30,7 +33,7 @@ Ids first_finished(Statements& statements, std::string_view text, const std::str
   return integers(unless_owed(statements, text, unowed).add(std::numeric_limits<std::int64_t>::max(), kBatch));
 }
 
-/// B-tree pages are not full.
+/// Estimates the file space for so many bytes of events. It doubles them, because b-tree pages are not full.
 constexpr std::int64_t file_bytes_for(std::uint64_t incoming) {
   return static_cast<std::int64_t>(incoming) * 2 + kPageSlack;
 }

@@ -1,9 +1,13 @@
 #pragma once
-// The bounded buffer: what happens when a device's store is full.
+// Enforces the limits `max_events` and `max_bytes` of a SQLite store, which then acts as a bounded buffer, as on a
+// device with a small disk (docs/operating/devices.md).
 //
-// One rule makes room, whoever appends, and whether max_bytes or the disk is in the way: measure, purge finished
-// events, and only then drop or refuse. A measurement from an earlier transaction may grant room, but never takes any
-// away.
+// Room is always made in the same order, whoever appends, and whether `max_bytes` or the disk is the limit: measure
+// the file, purge finished events, and only then drop undelivered events or refuse the append, as `on_full` says. A
+// size that was measured in an earlier transaction may allow an append, but never causes a removal.
+//
+// An event's "class" is its priority under the option `drop_order` (sqlite_drop_order.hpp). A finished event is
+// "owed" while a subscription has yet to deliver it, and "unneeded" or "unowed" otherwise.
 
 #include "common/buffer_places.hpp"
 #include "common/rollup.hpp"
@@ -18,12 +22,12 @@ struct Bounds {
   OnFull on_full{OnFull::reject};
   const DropOrder* order{nullptr};  ///< Without one, all events are of one class.
   sqlite3* db{nullptr};             ///< The connection, which any limit needs.
-  backends::Drops* drops{nullptr};  ///< A Buffer adds to it, and whoever ends the transaction logs it.
+  backends::Drops* drops{nullptr};  ///< Counts the drops. Whoever ends the transaction logs them.
 
   [[nodiscard]] bool any() const noexcept { return max_events != 0 || max_bytes != 0; }
 };
 
-/// `full` because nothing more may be removed, so a checkpoint or the reserve would not help.
+/// The error `full` when no more events may be removed, so that neither a checkpoint nor the disk reserve would help.
 struct BufferFull : StorageError {
   explicit BufferFull(const std::string& why) : StorageError(ErrorCode::full, "the buffer is full: " + why) {}
 };
@@ -44,8 +48,8 @@ class Buffer {
   /// drop_oldest drops, in each class, those that only subscriptions still need before the unfinished. Returns false if
   /// the next to go is of a higher class than one of the events. Throws `full` if nothing can go.
   [[nodiscard]] bool make_room(std::span<const NewEvent> events, std::uint64_t bytes);
-  /// Makes room in the same way for writers that don't: see is_short_of_room(). It stops after `most` removals of a few
-  /// events each, which bounds the WAL of its transaction, and then returns false.
+  /// Makes room in the same way after plain INSERTs, which make none themselves: see is_short_of_room(). It stops
+  /// after `most` removals of a few events each, which bounds the WAL of its transaction, and then returns false.
   [[nodiscard]] bool shrink(std::size_t most);
   void note_inserted(std::span<const AppendResult> results);
   /// Drops an event that was just inserted although make_room() had none for it.
@@ -61,7 +65,7 @@ class Buffer {
 
   [[nodiscard]] Candidates first(Stage stage, std::int64_t most, const std::string& unowed = {});
   [[nodiscard]] bool outranks_any(const Candidates& stored, std::span<const NewEvent> events);
-  /// Returns the cause of Drops for which room is lacking, or nullptr.
+  /// Returns the limit that leaves too little room (Drops::kForMaxBytes or Drops::kForDisk), or nullptr if none does.
   using Shortage = std::function<const char*()>;
   [[nodiscard]] Removal free_until(std::span<const NewEvent> events, const Shortage& shortage);
   /// Brings `room_` up to date, once in a transaction.
@@ -85,8 +89,9 @@ class Buffer {
 /// Returns whether plain INSERTs have taken the file beyond max_bytes, or will soon find no room on the disk.
 [[nodiscard]] bool is_short_of_room(Statements& statements, const Bounds& bounds);
 
-/// Tells whether a buffer that drops is more than half full. Only a claim keeps an event from being dropped, and
-/// counted as lost, while it is delivered. Thread-confined.
+/// Tells whether a store with on_full=drop_oldest is more than half full. Write-once delivery then has to claim its
+/// events, since only a claim keeps an event from being dropped, and counted as lost, while it is being delivered.
+/// Thread-confined.
 class DropRisk {
  public:
   /// Call it with the number of events that are about to be delivered.
@@ -103,7 +108,7 @@ class DropRisk {
 
 /// Returns whether any finished event is left that no subscription needs.
 [[nodiscard]] bool has_unneeded(Statements& statements);
-/// Within a write transaction: removes finished events for good, and books them.
+/// Deletes finished events and adds them to the counters. Call it within a write transaction.
 void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids);
 
 }  // namespace waybill::sqlite

@@ -1,6 +1,7 @@
 #pragma once
-// Decides which events a full buffer drops first. The option `drop_order` divides events into classes by their topic
-// and channel. An index on each event's class finds the next events to drop without reading the others.
+// Decides which events a size-limited SQLite store drops first when it is full (see sqlite_buffer.hpp). The option
+// `drop_order` divides events into classes by their topic and channel. An index on each event's class finds the next
+// events to drop without reading the others.
 
 #include "sqlite/sqlite_statement.hpp"
 #include "waybill/backends/sqlite.hpp"
