@@ -1,9 +1,11 @@
 #pragma once
-// An AmqpPlace tracks a consumer's position in a queue, and the messages that it has missed.
+// Tracks a consumer's position in a RabbitMQ queue or stream, and detects the messages that it has missed. A plain
+// queue has no positions, so there it only notices that the queue was deleted or replaced.
 //
-// RabbitMQ keeps no place in a stream for an AMQP client, does not say that a stream is another one than before, and
-// answers an offset beyond its end with silence. So the checkpoint has the offset and a fingerprint of the last
-// message, and each subscription first looks for that message: in the stream's last chunk, and then further back.
+// For a stream, RabbitMQ stores no offset on behalf of an AMQP client, does not say when the stream was recreated,
+// and sends nothing for an offset beyond its end. So the checkpoint (the text that the store keeps for the consumer)
+// has the offset and a fingerprint of the last message that was read. Each subscription first looks for that message
+// in the stream's last chunk, and then at its own offset. If another message is there, the stream was recreated.
 
 #include <cstdint>
 #include <string>
@@ -68,7 +70,7 @@ class AmqpPlace {
 
   std::string queue_;
   std::string kind_;                    ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
-  std::uint64_t queue_recreations_{0};  ///< The epoch counts how often the queue was recreated.
+  std::uint64_t queue_recreations_{0};  ///< How often the queue was found to be recreated.
   std::uint64_t first_contact_time_{0};  ///< With from=latest, it is the time of the first contact.
   bool was_stream_seen_empty_{false};    ///< Its first message will have the offset 0.
   Mark read_mark_;

@@ -1,5 +1,6 @@
 #pragma once
-// How AWS names regions, hosts, queues and topics.
+// Works out where the requests for an sqs: or sns: URL go: the region, the endpoint, and the queue's URL or the
+// topic's ARN.
 
 #include <string>
 #include <string_view>

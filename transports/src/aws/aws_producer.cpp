@@ -140,7 +140,8 @@ class BatchProducer final : public IProducer {
     if (meaning.kind == Receipt::Kind::no_topic) give_up_waiting(batch.path);
   }
 
-  /// A queue that throttles is not sent the rest. Those messages have not failed, so they use up no repeat.
+  /// Gives the unsent messages for this queue or topic back to the caller, since it has just refused or throttled a
+  /// request. They have not failed themselves, so they use up none of their immediate resends.
   void give_up_waiting(const std::string& path) {
     for (const Batch& batch : unsent_batches_)
       if (batch.path == path)

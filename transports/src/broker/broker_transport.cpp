@@ -1,5 +1,9 @@
-// The transport that all message brokers share. It decides what is sent when, and turns the broker's receipts into the
-// outcomes of events. A broker's own client (IProducer) only speaks the protocol.
+// The transport that all message brokers share. It decides what is sent when, and turns the broker's answers to
+// messages ("receipts") into the outcomes of events. A broker's own client (IProducer) only speaks the protocol.
+//
+// Events come from the relay's window of claimed events (IWindow in waybill/sender.hpp). To "put back" an event
+// returns it to that window without an outcome. A "follower" is the next event of an aggregate that has one in
+// flight.
 
 #include <algorithm>
 #include <map>

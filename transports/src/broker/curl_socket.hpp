@@ -1,5 +1,6 @@
 #pragma once
-// A TCP or TLS connection for the brokers that have no client library with one.
+// A TCP or TLS connection made with libcurl, for the brokers whose protocol Waybill sends itself (Redis and
+// RocketMQ).
 
 #include <curl/curl.h>
 #include <poll.h>

@@ -1,5 +1,6 @@
 #pragma once
-// A NameTemplate is a topic or a key with placeholders for fields of the event.
+// A URL can give a message's topic, key or id as a template, such as `orders.{event_type}`. NameTemplate parses such
+// a text once, and fills it in from each event that is sent.
 
 #include <string>
 #include <string_view>

@@ -1,5 +1,5 @@
 #pragma once
-// These are the rules for headers, paths and content types, in HTTP and in the protocols that took after it.
+// Checks header names, URL paths and content types by the rules of HTTP. The brokers' headers follow the same rules.
 
 #include <algorithm>
 #include <charconv>

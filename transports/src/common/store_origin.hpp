@@ -1,5 +1,6 @@
 #pragma once
-// A store's origin lets a receiving Waybill tell its events from those of other stores.
+// Lets a transport look up its store's origin: the random id that is sent with events, so that a receiving Waybill
+// can tell them from those of other stores.
 
 #include <functional>
 #include <string>

@@ -1,5 +1,6 @@
 #pragma once
-// Follows one call (a batch of events) that was sent to a service with handlers; see docs/contributing/handlers.md.
+// Tracks one "call" from its sending to its end. A call is a batch of events that the relay sends over a pipe to its
+// parent process (the "service"), whose handlers work through them in order. See docs/contributing/handlers.md.
 
 #include <chrono>
 #include <cstddef>

@@ -92,7 +92,7 @@ class ServiceTransport final : public ITransport, private ISender {
     call_size_ = std::clamp<std::size_t>(was_quick ? std::max(call_size_, 2 * handled) : handled, 1, kMostEventsOfCall);
   }
 
-  /// Returns whether an event is ready, and waits only because abandoned calls or other workers have the places.
+  /// Returns whether an event is ready, and waits only because abandoned calls or other workers have the slots.
   bool begin_calls(IWindow& window) {
     if (const std::string outage = service_.calls.outage(); !outage.empty()) {
       refuse_all(window, outage);
@@ -113,7 +113,7 @@ class ServiceTransport final : public ITransport, private ISender {
     return waits_for_room;
   }
 
-  /// Gives each free place its first event. Returns as begin_calls().
+  /// Gives each free slot its first event. Returns as begin_calls().
   bool open_unsent_calls(IWindow& window) {
     while (sent_.size() + unsent_calls_.size() < slots()) {
       UnsentCall draft{};
@@ -170,7 +170,8 @@ class ServiceTransport final : public ITransport, private ISender {
     return std::nullopt;
   }
 
-  // All begin before the first ends, which would give the others back unseen: recall() must see each claim.
+  // Ends all ready events as unavailable. They are all begun before the first is ended, because that outcome makes
+  // the window release the waiting ones, and OpenCalls::recall() must see every claim of an abandoned event.
   void refuse_all(IWindow& window, const std::string& outage) const {
     std::vector<BegunEvent*> refused;
     while (BegunEvent* next = window.begin_next()) refused.push_back(next);

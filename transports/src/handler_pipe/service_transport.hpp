@@ -1,5 +1,6 @@
 #pragma once
-// Creates the transport that delivers events to the handlers of a service in another process.
+// Creates the transport that delivers events to handler functions in the application that started this relay as its
+// child process (the "service"). See docs/contributing/handlers.md.
 
 #include <memory>
 

@@ -1,5 +1,6 @@
 #pragma once
-// These turn a receiver's answer into text for a reason or a log, without anything that was sent to it.
+// Turns the body of an HTTP response into text that is safe for a failure reason or a log. Receivers often echo the
+// request in an error, so whatever was sent, such as a token or the payload, is masked.
 
 #include <cstddef>
 #include <cstdint>

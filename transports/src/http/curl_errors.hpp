@@ -1,5 +1,6 @@
 #pragma once
-// What libcurl's errors say about a destination, and how a reason names them.
+// Classifies libcurl's error codes, and gives each the words for a failure reason. `away` means that the destination
+// could not be reached, and `silent` that it was reached but gave no valid answer.
 
 #include <curl/curl.h>
 

@@ -1,5 +1,6 @@
 #pragma once
-// A route or a subscription can add headers to each request. Their values are secrets, so no message may quote one.
+// The custom headers that a route or a subscription adds to each HTTP request with the URL option `header`. They may
+// have placeholders such as {topic}. Their values may be secrets, so no error message may quote one.
 
 #include <string>
 #include <string_view>

@@ -1,5 +1,6 @@
 #pragma once
-// How the debug log shows the headers of requests and answers.
+// Formats the headers of HTTP requests and responses for the debug log. A value is masked unless its header is known
+// to hold no secret.
 
 #include <strings.h>
 

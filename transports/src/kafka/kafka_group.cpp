@@ -10,7 +10,7 @@
 namespace waybill::brokers {
 namespace {
 
-/// For an offset that Waybill has not read up to, the record before it becomes the landmark.
+/// For an offset that Waybill has not read up to, the record before it counts as the last one read.
 LogPlace place_at(std::int64_t offset) {
   return offset > 0 ? LogPlace{offset, Landmark{offset - 1}} : LogPlace{offset};
 }

@@ -1,5 +1,5 @@
-// Decides where a Kafka partition is read from after a restart, and detects from the first record whether the topic was
-// recreated or retention has removed unread records. A "landmark" (log_place.hpp) is a record that was read before.
+// Decides where a Kafka partition is read from after a restart, and detects from the first record whether the topic
+// was recreated or retention has removed unread records. broker/log_place.hpp explains why an offset is not enough.
 
 #include "kafka/partition_reader.hpp"
 
@@ -43,7 +43,7 @@ std::optional<Loss> PartitionReader::check_oldest_record(std::int64_t offset, co
   if (next == LogPlace::kOldest) return std::nullopt;
   if (shorter || (!committed_ && start < next)) return loss_of_topic(topic_);
   if (start > next) return loss_to_retention(name(), next, start);
-  acknowledged_position_.next = next;  // only the landmark is gone
+  acknowledged_position_.next = next;  // only the last-read record is gone
   return std::nullopt;
 }
 

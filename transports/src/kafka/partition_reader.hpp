@@ -1,5 +1,6 @@
 #pragma once
-// A PartitionReader decides where fetching a partition begins, and checks the log by the first answer. It does no I/O.
+// Keeps the Kafka consumer's state for one partition. It chooses the offset at which fetching begins, and finds out
+// from the first record whether the topic was recreated or retention has removed unread records. It does no I/O.
 
 #include <cstdint>
 #include <functional>
@@ -11,10 +12,9 @@
 
 namespace waybill::brokers {
 
-/// Thread-compatible. Fetching begins at the landmark, which is the last record that was read, so the first answer
-/// shows whether the topic is still the same. If that can't be shown and the group has no offset either, the partition
-/// is read from its start. That is the safe choice: a duplicate is recognized by its position, but a skipped message is
-/// lost.
+/// Thread-compatible. Fetching begins at the last record that was read, so the first answer shows whether the topic
+/// is still the same. If that can't be shown and the group has no offset either, the partition is read from its
+/// start. That is the safe choice: a duplicate is recognized by its position, but a skipped message is lost.
 class PartitionReader {
  public:
   enum class State {

@@ -1,5 +1,7 @@
 #pragma once
-// A session wraps a connection of libmosquitto. It has no thread, so nothing happens between two calls.
+// The MQTT connection that the producer and the consumer both use, and the functions of libmosquitto, which is loaded
+// at run time. The connection has no thread: the caller polls it, and the library's callbacks collect what has
+// arrived. That lets a consumer hold its acknowledgements (PUBACK) back until the store has the messages.
 
 #include <mosquitto.h>
 #include <mqtt_protocol.h>
@@ -102,7 +104,7 @@ class MqttSession {
     std::vector<int> ids{};      ///< These are the messages' packet identifiers, with 0 for QoS 0.
     std::size_t bytes{0};        ///< The size of the messages' bodies.
     bool unacknowledged{false};  ///< While it is set nothing is written, and so no PUBACK.
-    std::string first_error{};   ///< The complaint is the library's first error while connecting.
+    std::string first_error{};   ///< The first error that the library has logged while connecting.
   };
 
   MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);

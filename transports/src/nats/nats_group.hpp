@@ -1,5 +1,6 @@
 #pragma once
-// A NatsGroup asks JetStream's API about a durable consumer and its stream.
+// Finds, creates and queries a durable JetStream consumer and its stream. The comments call that server-side consumer
+// a "group", after the URL option `group` that names it, and to tell it from Waybill's own IConsumer.
 
 #include <cstdint>
 #include <optional>

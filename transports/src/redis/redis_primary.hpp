@@ -1,5 +1,6 @@
 #pragma once
-// Asks Redis's servers what replication.hpp needs to know. All functions throw TransportError.
+// Asks the Redis servers of a URL for their roles and replicas, in order to find the primary and to notice a
+// failover. replication.hpp judges the answers. All functions throw TransportError.
 
 #include "redis/redis_connection.hpp"
 #include "redis/replication.hpp"

@@ -1,5 +1,7 @@
 #pragma once
-// These classes send requests to RocketMQ's servers. They are thread-compatible and throw TransportError.
+// A client for "remoting", the request and response protocol of RocketMQ's brokers and name servers, and a cache of
+// the routes that say which brokers have a topic's queues. The classes are thread-compatible and throw
+// TransportError.
 
 #include <cstdint>
 #include <map>

@@ -1,8 +1,8 @@
 // The RocketMQ consumer. It pulls from all queues of a topic, and keeps the group's offsets on the brokers.
 //
-// A topic that is deleted and created again counts its offsets from zero, and no broker says so. Reading on at the old
-// offset would skip messages. So after each pull the consumer fetches the last message that it had read (the
-// "landmark") again, and hands the new messages on only if that one is still there.
+// A topic that is deleted and created again counts its offsets from zero, and no broker says so. Reading on at the
+// old offset would skip messages. So after each pull the consumer fetches the last message that it had read once more
+// (the "check"), and hands the new messages on only if that one is still there.
 
 #include <algorithm>
 #include <set>
@@ -32,9 +32,9 @@ struct QueueCursor {
   Queue queue{};
   std::optional<std::int64_t> committed{};  ///< The broker has this offset.
   std::int64_t next{LogPlace::kOldest};     ///< All before it is acknowledged.
-  std::optional<Landmark> landmark{};       ///< The landmark may lie ahead if the group's offset was set back.
+  std::optional<Landmark> landmark{};       ///< It may lie ahead if the group's offset was set back.
   std::string unread{};
-  bool checked{false};  ///< The landmark was still there after the last pull.
+  bool checked{false};  ///< The last-read message was still there after the last pull.
   bool at_end{false};
   std::optional<PendingRequest> pull{};
   std::optional<PendingRequest> check{};
@@ -190,7 +190,7 @@ class Consumer final : public IConsumer {
     if (cursor.at_end && cursor.next_check.over()) check(cursor);
   }
 
-  /// Checks that the landmark is still there. Without one, it shows only that the broker answers.
+  /// Checks that the last-read message is still there. Without one, it shows only that the broker answers.
   void check(QueueCursor& cursor) {
     cursor.next_check = Countdown{kBetweenChecks};
     cursor.check = pull(cursor.queue, cursor.landmark ? cursor.landmark->offset : cursor.next, 1, false);
@@ -238,7 +238,7 @@ class Consumer final : public IConsumer {
   void handle_landmark_response(QueueCursor& cursor, const Response& response) {
     std::string_view body = response.body;
     if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
-      cursor.landmark.reset();  // The landmark is gone with all before it, so nothing can be skipped.
+      cursor.landmark.reset();  // It is gone with all before it, so nothing can be skipped.
     else if (body.empty() || decode_next_message(cursor, body).message.position != cursor.landmark->position)
       return restart_from_beginning(cursor);
     cursor.checked = true;

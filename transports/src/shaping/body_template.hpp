@@ -1,5 +1,6 @@
 #pragma once
-// The options `template` and `template_file` take Mustache, which Kainjow's library parses and renders.
+// Builds a message's body from an event with a Mustache template, as the URL options `template` and `template_file`
+// ask. Values are escaped to suit the body's content type. Kainjow's library does the parsing and rendering.
 
 #include <memory>
 #include <string>

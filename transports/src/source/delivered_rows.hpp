@@ -1,6 +1,8 @@
 #pragma once
-// Implements the option delete_after, which deletes a row from the followed table once its event has been delivered to
-// its route and to all subscriptions.
+// Implements the option delete_after of a source that follows a database's log. It deletes a row from the
+// application's outbox table once its event has been delivered to its route and to all subscriptions. Each event
+// keeps a "reference" to its row in a header, which is a text by which the log's reader finds the row again
+// (LogRow::kReference).
 
 #include <deque>
 #include <functional>

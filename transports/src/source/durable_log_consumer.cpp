@@ -1,5 +1,5 @@
 // Follows a database's log (binlog or WAL) into a durable store, which keeps both the events and the position in the
-// log.
+// log. log_consumer.hpp explains the terms.
 
 #include "source/log_consumer.hpp"
 #include "source/undelivered.hpp"

@@ -1,5 +1,10 @@
 #pragma once
-// Presents a database's log as a broker's consumer, so that BrokerSource can run the same loop for both.
+// Presents a database's log (binlog or WAL) as a broker's consumer, so that BrokerSource can run the same loop for
+// both: receive a batch, store it, acknowledge it. See docs/concepts/log.md.
+//
+// The "position record" is the row of the followed database's table waybill_log_position that says who reads the log
+// and how far (docs/concepts/log-position.md). A row's "reference" is a text by which that row of the outbox table
+// can be found again (LogRow::kReference).
 
 #include "source/delayed_events.hpp"
 #include "source/delivered_rows.hpp"

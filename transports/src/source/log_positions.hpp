@@ -14,9 +14,9 @@
 
 namespace waybill::input {
 
-/// A position in a log, with the numbers of rows and of milestones before it. Only the reader understands the
-/// position's text, so the counts serve to compare positions. A milestone is a batch whose position must be saved at
-/// once.
+/// A position in a log, with the numbers of rows and of forced saves before it. Only the reader understands the
+/// position's text, so the counts serve to compare positions. A save is forced by a "milestone", which is a batch
+/// whose position must be saved at once (LogBatch::is_milestone).
 struct LogProgress {
   std::string position{};
   std::uint64_t rows{0};
@@ -61,8 +61,9 @@ class LogPositions {
   Duration saved_at_{};
 };
 
-/// The positions for a durable store, where an event is safe as soon as it is stored. The position record is also told
-/// how far the events are delivered, so that another store could continue from there: `reported <= saved`.
+/// The positions for a durable store, where an event is safe as soon as it is stored. How far the events are
+/// delivered is also "reported" to the position record in the followed database (docs/concepts/log-position.md), so
+/// that another store could continue from there: `reported <= saved`.
 class DurablePositions final : public LogPositions {
  public:
   [[nodiscard]] const LogProgress& safe() const noexcept override { return stored(); }

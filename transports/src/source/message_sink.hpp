@@ -2,9 +2,9 @@
 // The last step of a source, which reads a broker or a database's log: it writes what was read into the store as
 // events. If the source names an inbox, events go to a callback instead, and the inbox filters out repetitions.
 //
-// Two terms are used below. An event's "transit part" is the fields that depend on how its message travelled, such as
-// the broker's topic; an event that differs from a stored one only there is a repetition and no conflict. A row's
-// "home" identifies its table and the period since that was last emptied; it tells apart rows that have the same key.
+// Some fields of an event depend on the path by which its message travelled, such as the broker's topic. An event
+// that differs from a stored one only there is a repetition and no conflict. A row's "home", or table epoch,
+// identifies its table and the period since that was last emptied; it tells apart rows that have the same key.
 
 #include <functional>
 #include <span>

@@ -1,6 +1,6 @@
 // Gives each row from a database's log an event number that no other row has, by adding a suffix where two rows have
-// the same key. A row's "home" identifies its table and the period since that table was last emptied, so two rows with
-// the same key and different homes are different rows.
+// the same key. A row's "home", or table epoch, identifies its table and the period since that table was last
+// emptied, so two rows with the same key and different homes are different rows.
 
 #include "source/row_numbers.hpp"
 

@@ -3,7 +3,7 @@
 //
 // An event number that is only a row's key is not unique. Another table may have the same key, and so may the same
 // table after a TRUNCATE. The store would drop the second row as a repetition, or refuse it as a conflict. So each such
-// row has a "home" (LogEvent::home), which identifies its table and the time since that was last emptied.
+// row has a table epoch, or "home" (LogEvent::home), which identifies its table and the time since that was emptied.
 //
 // A stored event is the same row only if its content and its home match. A row keeps its number unless the store has
 // that number for another row. It then gets a suffix that is derived from its content and its home, so that a

@@ -1,5 +1,7 @@
 #pragma once
-// Describes what differs between a broker's source and a log's source. Both share BrokerSource and MessageSink.
+// A source copies events into the store, either from a message broker or from a database's log. Both kinds run the
+// same loop (BrokerSource) and write through the same MessageSink. A SourceKind holds the values and functions that
+// differ.
 
 #include <functional>
 #include <memory>

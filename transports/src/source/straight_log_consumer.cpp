@@ -1,4 +1,5 @@
-// Follows a log "straight through": the store is only a buffer, usually in memory.
+// Follows a database's log (binlog or WAL) into a store that is only a buffer, usually in memory. The log itself is
+// then the only durable copy of an event that is not delivered yet. log_consumer.hpp explains the terms.
 
 #include <algorithm>
 #include <thread>

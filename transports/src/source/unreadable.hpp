@@ -1,5 +1,6 @@
 #pragma once
-// A message that gave no event is kept whole in dead events so that it can be read again.
+// Dead-lettering for sources. A received message that gives no valid event is stored whole, as JSON in the payload of
+// one or more dead events. It can be restored from them and parsed again after an operator has fixed the cause.
 
 #include <optional>
 #include <string>

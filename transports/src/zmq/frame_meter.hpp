@@ -1,6 +1,6 @@
 #pragma once
-// Measures the frames in the bytes that a ZeroMQ peer sends (https://rfc.zeromq.org/spec/37), without keeping them, so
-// that a Gate can limit a peer's memory use.
+// Parses the sizes of the frames in the bytes that a ZeroMQ peer sends (https://rfc.zeromq.org/spec/37), without
+// keeping the frames, so that the proxy of gate.hpp can limit the memory that a peer takes up.
 
 #include <algorithm>
 #include <cstddef>

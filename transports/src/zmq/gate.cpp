@@ -25,7 +25,8 @@ constexpr std::int64_t kConnectionLoad = 4096;
 constexpr std::int64_t kMostUnfinished = std::int64_t{8} << 20U;
 
 constexpr std::size_t kLargePiece = 65'536;
-/// What is read from a stranger at a time. These bytes may be half as many frames, and are passed on before they count.
+/// The most bytes that are read from an untrusted peer at a time. They may be half as many frames, and may overshoot
+/// the limit.
 constexpr int kSmallPiece = 4096;
 /// Connections that libzmq has yet to accept. It aborts if it then finds no free descriptor, so some are kept spare.
 constexpr int kMostUngreeted = 8;
@@ -85,7 +86,9 @@ bool Gate::receive(zmq::socket_t& socket, Frames& frames) {
   return has_message;
 }
 
-/// Returns the load that the message is sure to have had. A ROUTER adds a frame, and an XPUB makes up whole messages.
+/// Returns a lower bound of the memory that was counted for this message, and restarts its sender's count of
+/// unreceived bytes. Only the last frame is sure to have come from the peer: a ROUTER adds a frame, and an XPUB makes
+/// up whole messages.
 std::int64_t Gate::settle(const Frames& frames) {
   if (dials_) return static_cast<std::int64_t>(frames.size()) * kFrameLoad;
   const int connection = zmq_msg_get(frames.back().handle(), ZMQ_SRCFD);
@@ -158,8 +161,9 @@ void Gate::admit() {
   links_[link.name] = std::move(made);
 }
 
-/// It may wait, since libzmq has no other connection meanwhile. But libzmq's time for the handshake runs from when it
-/// has called. So after a slow dial its calls are turned away, and the connection waits for the next one.
+/// Connects to the remote peer after libzmq has connected to the gate. It may block, since libzmq has no other
+/// connection meanwhile. But libzmq's handshake timeout is running already. So after a slow connect, libzmq's pending
+/// connections are closed, and the connection to the peer is kept for libzmq's next try.
 OwnedDescriptor Gate::dial() {
   constexpr std::chrono::milliseconds kShortestPause{50};
   constexpr std::chrono::milliseconds kLongestPause{1000};

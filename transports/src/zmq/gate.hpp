@@ -1,6 +1,8 @@
 #pragma once
-// A Gate is a proxy in front of a ZeroMQ socket. It bounds the memory of the messages that wait in the socket, by
-// passing its peers' bytes on only while there is room. It is unrelated to the relay's flow control, waybill::Gate.
+// A proxy (the "gate") that applies backpressure in front of a ZeroMQ socket. It estimates the memory of the messages
+// that wait in the socket (their "load"). At a limit it "shuts", which means that it stops reading from the peers,
+// until the socket's owner has received half of that load. It is unrelated to the relay's flow control
+// (waybill/gate.hpp).
 //
 // libzmq's own limit, ZMQ_RCVHWM, can't be used. If a connection ends while that limit holds its input back, the next
 // heartbeat (PING) in the input aborts the process (libzmq's issue 4364). Nor does that limit count the frames of a

@@ -1,4 +1,4 @@
-// Listens at ZeroMQ's endpoints (tcp:// and ipc://) and connects to them with plain system sockets, for the Gate.
+// Listens at ZeroMQ's endpoints (tcp:// and ipc://) and connects to them with plain system sockets. See gate.hpp.
 
 #include "zmq/stream_socket.hpp"
 

@@ -1,5 +1,6 @@
 #pragma once
-// The system's sockets at ZeroMQ's endpoints: `tcp://HOST:PORT`, `ipc://PATH`, and `ipc://@NAME`, which has no file.
+// Plain POSIX stream sockets for the proxy in front of ZeroMQ's sockets (gate.hpp). They take ZeroMQ's syntax for
+// endpoints: `tcp://HOST:PORT`, `ipc://PATH`, and `ipc://@NAME`, which is an abstract Unix socket and has no file.
 
 #include <optional>
 #include <span>

@@ -1,5 +1,7 @@
 #pragma once
-// Finds the format in which a Debezium connector writes to Kafka, as `waybill setup` does. See docs/start/setup.md.
+// Helps `waybill setup` replace a Debezium connector without a change for its consumers. It samples the records that
+// the connector has written to Kafka, and finds the URL options with which Waybill writes the same format. See
+// docs/start/setup.md.
 
 #include <string>
 #include <string_view>

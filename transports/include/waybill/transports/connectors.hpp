@@ -1,5 +1,6 @@
 #pragma once
-// Gives a RelayService the functions with which it opens the transports of this build.
+// A RelayService knows no transport itself. It opens destinations through a set of functions, its Connectors. This
+// header makes those functions for the transports of this build.
 
 #include <memory>
 #include <string>

@@ -1,5 +1,7 @@
 #pragma once
-// Looks at a destination without sending it anything, as `waybill setup` does. See docs/start/setup.md.
+// Checks a destination before it is used, as `waybill setup` and `doctor` do. A "survey" validates and completes the
+// URL, tries to connect, and returns what it has found as a list of findings. It sends no event. See
+// docs/start/setup.md.
 
 #include <string>
 #include <string_view>

@@ -1,6 +1,7 @@
 #pragma once
-// Streams of bytes for the input parsers, and a lookahead buffer over such a stream. All classes in this folder are
-// thread-confined.
+// The byte streams from which imported events are parsed. ISource is a stream that is read in chunks, and Window is a
+// lookahead buffer over one. (Neither has to do with the relay's sources, or with its window of deliveries.) All
+// classes in this folder are thread-confined.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// Dates and times of day as people and other programs write them: in filters and in files of events.
+// Parses dates and times in the many forms that people and programs write, for filters and for imported files.
 
 #include <optional>
 #include <string>

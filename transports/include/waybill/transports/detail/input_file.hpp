@@ -1,5 +1,6 @@
 #pragma once
-// A file or a pipe, whose form is checked before any of its events is handed out.
+// Opens a file or a pipe of events to import. The input's format is checked to its end before any event is returned,
+// so that a file which is cut short or wrongly encoded is refused as a whole, and not half imported.
 
 #include <cstdint>
 #include <cstdio>

@@ -1,5 +1,6 @@
 #pragma once
-// Reading the next events of a file while the caller stores the last ones.
+// Speeds up an import by double buffering: a second thread parses the next part of the input while the caller stores
+// the events of the previous part.
 
 #include <condition_variable>
 #include <cstddef>

@@ -1,5 +1,7 @@
 #pragma once
-// The relay's end of the pipes to a service that has handlers. The protocol is in docs/contributing/handlers.md.
+// An application in another language (the "service") can start the relay as a child process, and have events
+// delivered to its own handler functions over pipes. ServiceLink is the relay's end of those pipes. A "call" is one
+// message to the service with a batch of events. The protocol is in docs/contributing/handlers.md.
 
 #include <cstddef>
 #include <functional>
