@@ -17,27 +17,28 @@ class Replica final : public mysql::BinlogParser::Handler {
     return log_.bytes(std::max<std::uint32_t>(1, mysql::EventHeader::of(log_.rest()).size));
   }
 
-  void take_table_map(const mysql::TableName& /*name*/, std::string_view body) override {
+  void on_table_map(const mysql::TableMapName& /*name*/, std::string_view body) override {
     images_ = mysql::read_table_map(mysql::ByteReader(body)).images;
   }
 
-  void take_rows(mysql::EventType type, std::string_view body, const std::string& transaction,
-                 Timestamp /*time*/) override {
+  void on_inserted_rows(mysql::EventType type, std::string_view body, const std::string& transaction,
+                        Timestamp /*time*/) override {
     must(!transaction.empty(), "a transaction has a name");
     mysql::RowImages rows(type, body, images_);
     for (std::vector<std::optional<std::string_view>> values; rows.next(values);)
       for (std::size_t at = 0; at < values.size(); ++at)
         for (const char* declared :
              {"", "int(9) unsigned zerofill", "set('a','b''c')", "binary(9)", "uuid", "inet6", "double(9,2)"})
-          if (values[at]) (void)mysql::ValueFormat(images_[at], declared, mysql::JsonBlanks::none).text(*values[at]);
+          if (values[at])
+            (void)mysql::ColumnValueFormatter(images_[at], declared, mysql::JsonSpacing::none).text(*values[at]);
   }
 
-  void take_statement(const mysql::Effect& /*effect*/, const std::string& /*transaction*/,
-                      Timestamp /*time*/) override {}
+  void on_table_statement(const mysql::EffectOnTables& /*effect*/, const std::string& /*transaction*/,
+                          Timestamp /*time*/) override {}
 
  private:
   mysql::ByteReader log_;
-  std::vector<mysql::ColumnImage> images_;
+  std::vector<mysql::ColumnLayout> images_;
 };
 
 }  // namespace
@@ -50,17 +51,17 @@ void check(std::string_view input) {
     return true;
   });
   const mysql::GtidSet& gtids = parser.place().gtids;
-  must(mysql::BinlogPlace::parse(parser.place().text()).gtids.encoded() == gtids.encoded(), "a place is read back");
+  must(mysql::BinlogPosition::parse(parser.place().text()).gtids.encoded() == gtids.encoded(), "a place is read back");
 
   std::string text;
   const bool is_printed = unless_refused<StorageError>([&] {
-                            mysql::append_json(text, input, mysql::JsonBlanks::as_select);
+                            mysql::append_json(text, input, mysql::JsonSpacing::like_select_output);
                             return true;
                           }).has_value();
   must(!is_printed || !utf8_length(text) || !json_fault(text), "binary JSON is printed as JSON");
   (void)mysql::effect_on({"shop", "outbox", true}, "shop", input);
   (void)mysql::FollowedTable{"shop", "outbox"}.follow_renames("shop", input);
-  (void)mysql::actions_in("shop", input);
+  (void)mysql::writes_and_calls_in("shop", input);
 }
 
 }  // namespace waybill::fuzz

@@ -11,9 +11,9 @@ void check(std::string_view input) {
   event.event_no = input;
   event.event_headers = event.trace_id = event.event_no;
   otlp::Span span;
-  span.context = otlp::context_of(event, 0);
-  must((span.context.high | span.context.low) != 0, "every event has a trace");
-  must(otlp::Sampler{false, 1}.takes(span.context) && !otlp::Sampler{false, 0}.takes(span.context),
+  span.context = otlp::trace_context_of(event, 0);
+  must((span.context.trace_id_high | span.context.trace_id_low) != 0, "every event has a trace");
+  must(otlp::Sampler{false, 1}.should_sample(span.context) && !otlp::Sampler{false, 0}.should_sample(span.context),
        "a ratio of 1 takes every trace, and one of 0 none");
   span.failed = true;
   span.event_no = span.topic = span.reason = event.event_no;

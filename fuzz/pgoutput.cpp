@@ -20,11 +20,12 @@ void check(std::string_view input) {
     std::string room;
     for (const auto& value : values)
       for (const char* type : {"bpchar", "bytea"})
-        if (value) must(postgres::plain_value(*value, type, room).size() <= value->size(), "a value does not grow");
+        if (value)
+          must(postgres::value_as_select_text(*value, type, room).size() <= value->size(), "a value does not grow");
     return true;
   });
 
-  if (const std::optional<logs::WrittenTime> written = logs::read_written_time(input))
+  if (const std::optional<logs::ParsedColumnTime> written = logs::parse_column_time(input))
     if (const std::optional<Timestamp> time = logs::storable_time(written->time))
       must(parse_time(format_time(*time)) == time, "a row's time can be stored");
   const std::string position = logs::LogPosition::parse(input).text();

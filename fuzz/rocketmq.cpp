@@ -9,11 +9,11 @@ void check(std::string_view input) {
   namespace wire = brokers::rocketmq;
 
   std::string_view rest = input;
-  if (const auto response = unless_refused<TransportError>([&] { return wire::take_response(rest); });
+  if (const auto response = unless_refused<TransportError>([&] { return wire::consume_response(rest); });
       response && *response) {
     must((*response)->reason().size() < 400, "the reason is short");
     std::string_view part = input.substr(0, input.size() - rest.size() - 1);
-    must(!wire::take_response(part), "a response that lacks its last byte is waited for");
+    must(!wire::consume_response(part), "a response that lacks its last byte is waited for");
   }
 
   const auto queues = unless_refused<TransportError>([&] { return wire::queues_of(input, wire::Access::write); });
@@ -21,9 +21,9 @@ void check(std::string_view input) {
   must(wire::queue_of_key(input, count) < count, "a key chooses one of the queues");
 
   rest = input;
-  if (const auto pulled = unless_refused<TransportError>([&] { return wire::take_message(rest); })) {
+  if (const auto pulled = unless_refused<TransportError>([&] { return wire::consume_pulled_message(rest); })) {
     must(rest.size() < input.size(), "reading a pull comes to an end");
-    must(pulled->message.body.size() <= std::max(input.size(), wire::kLongestFrame), "unpacking has a limit");
+    must(pulled->message.body.size() <= std::max(input.size(), wire::kMaxRemotingFrameBytes), "unpacking has a limit");
   }
 
   if (const auto properties = wire::properties_of({.routing_key = std::string{input}}))

@@ -17,7 +17,7 @@ namespace {
 
 /// Implements Store::listen(). It passes the store's warnings and errors to the first listener, and keeps a few of them
 /// while there is none. Thread-safe.
-class StoreLog : public std::enable_shared_from_this<StoreLog> {
+class BufferedStoreLog : public std::enable_shared_from_this<BufferedStoreLog> {
  public:
   void write(LogLevel level, std::string_view line) {
     constexpr std::size_t kMaxBufferedWarnings = 20;
@@ -25,14 +25,14 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     if (level == LogLevel::info) return;
     if (!listeners_.empty()) return listeners_.front()(level, line);
     // Errors get more room, so that warnings about a full buffer can't displace the report of a data loss.
-    if (buffered_.size() < (level == LogLevel::error ? 2 : 1) * kMaxBufferedWarnings)
-      buffered_.emplace_back(level, line);
+    if (buffered_messages_.size() < (level == LogLevel::error ? 2 : 1) * kMaxBufferedWarnings)
+      buffered_messages_.emplace_back(level, line);
   }
 
   std::shared_ptr<void> listen(LogSink log) {
     if (!log) return nullptr;
     const std::lock_guard lock(mutex_);
-    for (const auto& [level, line] : std::exchange(buffered_, {})) log(level, line);
+    for (const auto& [level, line] : std::exchange(buffered_messages_, {})) log(level, line);
     const auto own = listeners_.insert(listeners_.end(), std::move(log));
     return {this, [self = shared_from_this(), own](void*) {
               const std::lock_guard leaving(self->mutex_);
@@ -43,7 +43,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
  private:
   std::recursive_mutex mutex_;  ///< A program's log may use the store.
   std::list<LogSink> listeners_;
-  std::vector<std::pair<LogLevel, std::string>> buffered_;
+  std::vector<std::pair<LogLevel, std::string>> buffered_messages_;
 };
 
 /// Returns true the first time that this process initialises the store. A program that calls init_store() again may
@@ -55,8 +55,8 @@ bool is_first_init(const Url& url) {
   return paths.insert(url.path).second;
 }
 
-Store store_at(std::string_view text, OpenContext context, OpenMode first_mode) {
-  const auto log = std::make_shared<StoreLog>();
+Store make_store_from_url(std::string_view text, OpenContext context, OpenMode first_mode) {
+  const auto log = std::make_shared<BufferedStoreLog>();
   if (!context.log) context.log = [log](LogLevel level, std::string_view line) { log->write(level, line); };
   BackendRegistry backends("store");
   register_builtin_backends(backends);
@@ -77,8 +77,12 @@ Store store_at(std::string_view text, OpenContext context, OpenMode first_mode) 
 
 }  // namespace
 
-Store init_store(std::string_view url, const OpenContext& context) { return store_at(url, context, OpenMode::create); }
+Store init_store(std::string_view url, const OpenContext& context) {
+  return make_store_from_url(url, context, OpenMode::create);
+}
 
-Store open_store(std::string_view url, const OpenContext& context) { return store_at(url, context, context.mode); }
+Store open_store(std::string_view url, const OpenContext& context) {
+  return make_store_from_url(url, context, context.mode);
+}
 
 }  // namespace waybill

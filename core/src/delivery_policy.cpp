@@ -12,15 +12,15 @@ namespace waybill {
 namespace {
 
 /// Sums of such a duration and a point in time can't overflow.
-constexpr Duration kLongestPolicyDuration = std::chrono::days{36500};
+constexpr Duration kMaxPolicyDuration = std::chrono::days{36500};
 
 template <class Setting>
-std::string checked_setting(std::string_view text) {
+std::string validated_setting_text(std::string_view text) {
   if (!text.empty()) (void)Setting::parse(text);
   return std::string{text};
 }
 
-bool cancels_dead(std::string_view text) {
+bool parse_on_dead_is_cancel(std::string_view text) {
   const std::string word = in_lower_case(text);
   if (!word.empty() && word != "keep" && word != "cancel")
     throw ConfigError("must be keep or cancel, not '" + std::string{text} + "'");
@@ -48,20 +48,20 @@ BreakerOptions BreakerOptions::parse(std::string_view text) {
 
 std::optional<Duration> parse_policy_duration(std::string_view text) {
   const std::optional<Duration> duration = parse_duration(text);
-  if (!text.empty() && (!duration || *duration <= Duration{0} || *duration > kLongestPolicyDuration))
+  if (!text.empty() && (!duration || *duration <= Duration{0} || *duration > kMaxPolicyDuration))
     throw ConfigError("'" + std::string{text} + "' is not a duration above 0, such as 10s, 12h or 30d");
   return duration;
 }
 
 void DeliveryPolicy::set(std::string_view key, std::string_view text) {
   if (key == "retry")
-    retry = checked_setting<RetryPolicy>(text);
+    retry = validated_setting_text<RetryPolicy>(text);
   else if (key == "rate")
-    rate = checked_setting<RateLimit>(text);
+    rate = validated_setting_text<RateLimit>(text);
   else if (key == "breaker")
-    breaker = checked_setting<BreakerOptions>(text);
+    breaker = validated_setting_text<BreakerOptions>(text);
   else if (key == "on_dead")
-    cancel_dead = cancels_dead(text);
+    cancel_dead = parse_on_dead_is_cancel(text);
   else if (key == "deadline" || key == "pause_after")
     (key == "deadline" ? deadline : pause_after) = parse_policy_duration(text);
   else

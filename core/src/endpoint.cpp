@@ -43,11 +43,12 @@ EndpointQuota::EndpointQuota(const RouteFilter& routes) {
 
 bool EndpointQuota::allows(std::string_view publish_channel, const std::optional<std::string>& topic,
                            std::string_view event_type, std::string_view routing_key) {
-  asked_ = nullptr;
-  asked_retries_ = {};
+  last_allowed_limit_ = nullptr;
+  last_allowed_retry_limits_ = {};
   if (routes_ == nullptr) return true;
   const std::size_t route = first_match(*routes_, publish_channel, topic);
-  const RetryLimits* retries = are_retries_ && route < routes_->size() ? (*routes_)[route].retries.get() : nullptr;
+  const RetryLimits* retries =
+      is_claiming_retries_ && route < routes_->size() ? (*routes_)[route].retries.get() : nullptr;
   if (retries != nullptr &&
       !allows_retry(*retries, endpoint_of(retries->fields, text_or_nothing(topic), event_type, routing_key)))
     return false;
@@ -57,8 +58,8 @@ bool EndpointQuota::allows(std::string_view publish_channel, const std::optional
   const auto found = listed->most.find(endpoint_of(listed->fields, text_or_nothing(topic), event_type, routing_key));
   if (found == listed->most.end()) return true;
   const std::size_t& most = found->second;
-  if ((most == 1 && probes_ >= listed->probes) || taken_[&most] >= most) return false;
-  asked_ = &most;
+  if ((most == 1 && probes_claimed_ >= listed->probes) || claimed_count_by_limit_[&most] >= most) return false;
+  last_allowed_limit_ = &most;
   return true;
 }
 
@@ -68,9 +69,10 @@ bool EndpointQuota::allows(const EventContent& event) {
 
 bool EndpointQuota::allows_retry(const RetryLimits& limits, const Endpoint& endpoint) {
   const auto found = limits.most.find(endpoint);
-  asked_retries_ = {&limits.all, found != limits.most.end() ? &found->second : nullptr};
-  return std::all_of(asked_retries_.begin(), asked_retries_.end(),
-                     [this](const std::size_t* most) { return most == nullptr || taken_[most] < *most; });
+  last_allowed_retry_limits_ = {&limits.all, found != limits.most.end() ? &found->second : nullptr};
+  return std::all_of(
+      last_allowed_retry_limits_.begin(), last_allowed_retry_limits_.end(),
+      [this](const std::size_t* most) { return most == nullptr || claimed_count_by_limit_[most] < *most; });
 }
 
 std::size_t EndpointQuota::retries_left() {
@@ -79,17 +81,17 @@ std::size_t EndpointQuota::retries_left() {
   for (const RouteRule& rule : *routes_) {
     if (!rule.take) continue;
     if (!rule.retries || rule.retries->all == SIZE_MAX) return SIZE_MAX;
-    left += rule.retries->all - taken_[&rule.retries->all];
+    left += rule.retries->all - claimed_count_by_limit_[&rule.retries->all];
   }
   return left;
 }
 
 void EndpointQuota::take() {
-  for (const std::size_t* most : asked_retries_)
-    if (most != nullptr) ++taken_[most];
-  if (asked_ == nullptr) return;
-  ++taken_[asked_];
-  if (*asked_ == 1) ++probes_;
+  for (const std::size_t* most : last_allowed_retry_limits_)
+    if (most != nullptr) ++claimed_count_by_limit_[most];
+  if (last_allowed_limit_ == nullptr) return;
+  ++claimed_count_by_limit_[last_allowed_limit_];
+  if (*last_allowed_limit_ == 1) ++probes_claimed_;
 }
 
 }  // namespace waybill

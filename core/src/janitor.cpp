@@ -19,40 +19,40 @@ namespace waybill {
 namespace {
 
 /// A step covers at least this many events or pages. Smaller steps save nothing, as the commit then dominates.
-constexpr std::size_t kMinStepSize = 32;
+constexpr std::size_t kMinItemsPerStep = 32;
 /// The shortest pause is longer than SQLite's busy handler sleeps after waiting for one step, so a waiting writer gets
 /// in.
-constexpr Duration kShortestRest = std::chrono::milliseconds{12};
-constexpr Duration kLongestRest = std::chrono::seconds{1};
+constexpr Duration kMinPauseBetweenSteps = std::chrono::milliseconds{12};
+constexpr Duration kMaxPauseBetweenSteps = std::chrono::seconds{1};
 
 /// How large steps may become, and how long the cleaner pauses after each.
-struct StepPace {
+struct CleanupPace {
   std::size_t most;
   Duration target_duration;
-  int rest_percent;  ///< The rest is this share of the step's duration.
+  int pause_percent_of_step;  ///< The rest is this share of the step's duration.
 
-  [[nodiscard]] Duration rest_after(Duration took) const {
-    return std::clamp(took * rest_percent / 100, kShortestRest, kLongestRest);
+  [[nodiscard]] Duration pause_after_step(Duration took) const {
+    return std::clamp(took * pause_percent_of_step / 100, kMinPauseBetweenSteps, kMaxPauseBetweenSteps);
   }
 };
 /// The cleaner works a quarter of the time, because above a third all of Waybill's SQLite writers pause for others.
-constexpr StepPace kGentlePace{200, std::chrono::milliseconds{5}, 300};
+constexpr CleanupPace kGentlePace{200, std::chrono::milliseconds{5}, 300};
 /// Removing an event costs about as much as delivering it, so to keep up with a busy relay the cleaner must work most
 /// of the time. That is tolerable, because on a server it locks only finished rows, and SQLite divides a step into
 /// short transactions with pauses.
-constexpr StepPace kCatchUpPace{1000, std::chrono::seconds{1}, 5};
+constexpr CleanupPace kCatchUpPace{1000, std::chrono::seconds{1}, 5};
 /// A removal holds the lock that the subscriptions need for each batch, so it leaves them half of the time.
-constexpr StepPace kCatchUpPaceWithSubscriptions{1000, std::chrono::milliseconds{100}, 100};
+constexpr CleanupPace kCatchUpPaceWithSubscriptions{1000, std::chrono::milliseconds{100}, 100};
 /// A removal that is not done after this many steps switches to a catch-up pace.
-constexpr int kGentleSteps = 10;
-constexpr Duration kLongestTurn = std::chrono::minutes{20};
+constexpr int kStepsBeforeCatchUpPace = 10;
+constexpr Duration kMaxCleanerLeaseDuration = std::chrono::minutes{20};
 
 std::string cleaner_lease_entry_name(const Retention& retention) {
   const auto text_of = [](std::optional<Duration> age) { return age ? format_duration(*age) : "-"; };
   return notes::named(notes::kUpkeep, text_of(retention.archive_after) + " " + text_of(retention.purge_after));
 }
 
-std::optional<Duration> age_for(Removal removal, const Retention& retention) {
+std::optional<Duration> retention_age_for(Removal removal, const Retention& retention) {
   return removal == Removal::purge ? retention.purge_after : retention.archive_after;
 }
 
@@ -63,16 +63,16 @@ Timestamp cleaner_lease_end(const std::string& turn) {
 
 /// Repeats `step` until it does nothing or `rest` returns false, and adds its results to `total`. Steps grow while they
 /// are quicker than the pace wants, and shrink otherwise. The caller may change `pace` between steps.
-void run_in_adaptive_steps(IDeliveryStore& clock, const StepPace& pace, std::size_t& total, const Janitor::Rest& rest,
-                           const std::function<std::size_t(std::size_t)>& step) {
-  for (std::size_t most = kMinStepSize;;) {
+void run_in_adaptive_steps(IDeliveryStore& clock, const CleanupPace& pace, std::size_t& total,
+                           const Janitor::Rest& rest, const std::function<std::size_t(std::size_t)>& step) {
+  for (std::size_t most = kMinItemsPerStep;;) {
     const Timestamp begun = clock.now();
     const std::size_t done = step(most);
     const Duration took = clock.now() - begun;
     total += done;
-    if (done == 0 || !rest(pace.rest_after(took))) return;
+    if (done == 0 || !rest(pace.pause_after_step(took))) return;
     const std::size_t more = took < pace.target_duration / 4 ? most : most / 4;
-    most = std::clamp(took < pace.target_duration ? most + more : most - most / 4, kMinStepSize, pace.most);
+    most = std::clamp(took < pace.target_duration ? most + more : most - most / 4, kMinItemsPerStep, pace.most);
   }
 }
 
@@ -80,34 +80,35 @@ void run_in_adaptive_steps(IDeliveryStore& clock, const StepPace& pace, std::siz
 
 Janitor::Janitor(IEventRepository& store, RetentionCleanerOptions options, Rest rest)
     : store_(store),
-      care_(store.care()),
+      store_maintenance_(store.care()),
       options_(std::move(options)),
-      rest_(std::move(rest)),
-      note_(cleaner_lease_entry_name(options_.retention)) {
-  if (care_ != nullptr) care_->work_in_background();
+      pause_between_steps_(std::move(rest)),
+      lease_entry_name_(cleaner_lease_entry_name(options_.retention)) {
+  if (store_maintenance_ != nullptr) store_maintenance_->work_in_background();
 }
 
 RetentionCleanerReport Janitor::pass() {
   RetentionCleanerReport report;
-  ended_ = false;
+  is_pass_ended_ = false;
   const auto attempt = [&](const auto& work) {
     try {
-      if (!ended_) work();
+      if (!is_pass_ended_) work();
     } catch (const StorageError& error) {
       report.errors.push_back(error);
     }
   };
-  attempt([&] { ended_ = is_anothers(notes::kUpkeep.with_name(note_).read(store_)); });
+  attempt([&] { is_pass_ended_ = is_anothers(notes::kUpkeep.with_name(lease_entry_name_).read(store_)); });
   if (!report.errors.empty()) return report;
   // Purge first: events that are old enough for that need not be archived, and a full disk gets room.
   attempt([&] { remove(Removal::purge, report.purged); });
   attempt([&] { remove(Removal::archive, report.archived); });
   const Rest rest = [this](Duration pause) { return go_on_after(pause); };
-  const auto shrink = [this](std::size_t most) { return care_->return_space(most); };
-  if (care_ != nullptr) attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
+  const auto shrink = [this](std::size_t most) { return store_maintenance_->return_space(most); };
+  if (store_maintenance_ != nullptr)
+    attempt([&] { run_in_adaptive_steps(store_, kGentlePace, report.pages, rest, shrink); });
   attempt([&] { count_days(report.days); });  // Last, because only this knows when its step is the last one.
   if (report.errors.empty()) return report;
-  admin::note_failed_pass(store_, options_.retention, report.errors.front().what());
+  admin::record_maintenance_failure(store_, options_.retention, report.errors.front().what());
   try {
     resign();  // Another process may have the rights, or the release, that this one lacks.
   } catch (const StorageError&) {
@@ -117,26 +118,27 @@ RetentionCleanerReport Janitor::pass() {
 }
 
 void Janitor::resign() {
-  if (!turn_.empty()) (void)store_.replace_note(note_, std::exchange(turn_, {}), "");
+  if (!own_lease_text_.empty()) (void)store_.replace_note(lease_entry_name_, std::exchange(own_lease_text_, {}), "");
 }
 
 // Returns whether another cleaner holds the turn. A turn that ends later than any turn can last was written under a
 // wrong clock, and is ignored.
 bool Janitor::is_anothers(const std::string& turn) {
   const Timestamp now = store_.now();
-  return turn != turn_ && cleaner_lease_end(turn) > now && !is_ahead(cleaner_lease_end(turn), now + kLongestTurn);
+  return turn != own_lease_text_ && cleaner_lease_end(turn) > now &&
+         !is_ahead(cleaner_lease_end(turn), now + kMaxCleanerLeaseDuration);
 }
 
 // Takes or renews the turn. Returns false if another cleaner has it.
 bool Janitor::hold_turn() {
-  const Duration length = std::min(2 * options_.every + kClockTolerance, kLongestTurn);
+  const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxCleanerLeaseDuration);
   const Timestamp end = store_.now() + length;
-  if (!turn_.empty() && std::chrono::abs(end - cleaner_lease_end(turn_)) < length / 4) return true;
-  const std::string seen = notes::kUpkeep.with_name(note_).read(store_);
+  if (!own_lease_text_.empty() && std::chrono::abs(end - cleaner_lease_end(own_lease_text_)) < length / 4) return true;
+  const std::string seen = notes::kUpkeep.with_name(lease_entry_name_).read(store_);
   std::string next = format_time(end) + " " + options_.owner;
   try {
-    if (is_anothers(seen) || !store_.replace_note(note_, seen, next)) return false;
-    turn_ = std::move(next);
+    if (is_anothers(seen) || !store_.replace_note(lease_entry_name_, seen, next)) return false;
+    own_lease_text_ = std::move(next);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::full) throw;  // a purge is what makes room
   }
@@ -144,19 +146,19 @@ bool Janitor::hold_turn() {
 }
 
 bool Janitor::go_on_after(Duration pause) {
-  ended_ = !rest_(pause) || !hold_turn();
-  return !ended_;
+  is_pass_ended_ = !pause_between_steps_(pause) || !hold_turn();
+  return !is_pass_ended_;
 }
 
 // Returns the age at which events are removed under the store's present rules. It is never shorter than the cleaner's
 // own setting.
 std::optional<Duration> Janitor::age_now(Removal removal) {
-  const std::optional<Duration> own = age_for(removal, options_.retention);
+  const std::optional<Duration> own = retention_age_for(removal, options_.retention);
   if (!own) return std::nullopt;
   const StoreRules rules = read_removal_rules(store_);
   const std::optional<Duration> ruled =
-      age_for(removal, options_.retention_by_rules ? options_.retention_by_rules(rules)
-                                                   : retention_by(rules, options_.retention, {}, {}));
+      retention_age_for(removal, options_.retention_by_rules ? options_.retention_by_rules(rules)
+                                                             : retention_by(rules, options_.retention, {}, {}));
   return ruled ? std::max(own, ruled) : std::nullopt;
 }
 
@@ -164,17 +166,17 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   const std::optional<Duration> first_age = age_now(removal);
   if (!first_age) return;
   const Timestamp before = store_.now() - *first_age;
-  if (care_ != nullptr) {
-    if (!care_->has_undated() && care_->count_due(removal, before, 1) == 0) return;
-    ended_ = !hold_turn();
-    if (ended_) return;
+  if (store_maintenance_ != nullptr) {
+    if (!store_maintenance_->has_undated() && store_maintenance_->count_due(removal, before, 1) == 0) return;
+    is_pass_ended_ = !hold_turn();
+    if (is_pass_ended_) return;
   }
-  StepPace pace = kGentlePace;
+  CleanupPace pace = kGentlePace;
   int steps = 0;
   const Rest rest = [this](Duration pause) { return go_on_after(pause); };
   // The search above and each pause may take long. Meanwhile the rules may change, and the clock may be set back.
   run_in_adaptive_steps(store_, pace, total, rest, [&](std::size_t most) -> std::size_t {
-    if (++steps == kGentleSteps)
+    if (++steps == kStepsBeforeCatchUpPace)
       pace = notes::kSubscriptions.read(store_).empty() ? kCatchUpPace : kCatchUpPaceWithSubscriptions;
     const std::optional<Duration> age = age_now(removal);
     if (!age) return 0;
@@ -187,19 +189,19 @@ void Janitor::count_days(std::size_t& total) {
   constexpr std::size_t kDaysAtOnce = 4;
   constexpr int kMostSteps = 100;  // days may change as fast as they are counted
   try {
-    for (int step = 0; has_days_ && step < kMostSteps; ++step) {
+    for (int step = 0; store_has_daily_counts_ && step < kMostSteps; ++step) {
       const Timestamp begun = store_.now();
       const RollupResult result = store_.rollup(kDaysAtOnce);
       const Duration took = store_.now() - begun;
       total += result.days;
-      if (result.more && go_on_after(kGentlePace.rest_after(took))) continue;
+      if (result.more && go_on_after(kGentlePace.pause_after_step(took))) continue;
       // A drain waits for the end of its pass, so no pause follows the last step.
       if (!result.more && result.days != 0) (void)hold_turn();
       return;
     }
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::invalid || care_ != nullptr) throw;
-    has_days_ = false;  // A store of the user's need not keep daily counts.
+    if (error.code() != ErrorCode::invalid || store_maintenance_ != nullptr) throw;
+    store_has_daily_counts_ = false;  // A store of the user's need not keep daily counts.
   }
 }
 

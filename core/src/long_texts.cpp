@@ -52,7 +52,7 @@ bool add_header(EventContent& event, std::string_view name, std::string_view tex
   const std::string headers = event.event_headers.value_or("{}");
   const auto members = stored_members(headers);
   if (!members) return false;
-  JsonLine line{JsonLine::OnBadUtf8::strict, headers.size() + text.size()};
+  JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, headers.size() + text.size()};
   for (const JsonMember& one : *members)
     if (one.key != name) line.json(one.raw_key, one.raw);
   line.text(name, text);

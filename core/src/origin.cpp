@@ -15,10 +15,10 @@
 namespace waybill {
 namespace {
 
-std::string_view origin_of(const NewEvent& event) { return receipt_of(event).value_or(Receipt{}).origin; }
+std::string_view origin_of(const NewEvent& event) { return parse_received_from(event).value_or(ReceivedFrom{}).origin; }
 
 /// Every store has the same default source, so that says nothing about the sender.
-bool has_own_source(const NewEvent& event) {
+bool has_non_default_source(const NewEvent& event) {
   static const auto& kDefault = *new std::string(EventContent{}.event_source);
   return event.event_source != kDefault;
 }
@@ -28,18 +28,19 @@ bool has_own_source(const NewEvent& event) {
 bool same_sender(const NewEvent& holder, const NewEvent& event) {
   if (holder.event_source != event.event_source) return false;
   const bool same_time = !event.create_time || holder.create_time == event.create_time;
-  if (origin_of(holder).empty() || origin_of(event).empty()) return has_own_source(event) || same_time;
+  if (origin_of(holder).empty() || origin_of(event).empty()) return has_non_default_source(event) || same_time;
   if (origin_of(holder) == origin_of(event)) return true;
   // The event came by two paths.
-  return has_own_source(event) && same_time && content_difference(holder, event).empty();
+  return has_non_default_source(event) && same_time && content_difference(holder, event).empty();
 }
 
 /// Returns the number for an event whose own belongs to another sender. It hashes what same_sender() compares.
 std::string alternative_event_number(const NewEvent& event, std::string_view origin) {
   std::string identity = event.event_no + '\0' + event.event_source + '\0';
   identity += origin;
-  if (origin.empty() && !has_own_source(event) && event.create_time) identity += format_time(*event.create_time);
-  return with_digest(event.event_no, identity);
+  if (origin.empty() && !has_non_default_source(event) && event.create_time)
+    identity += format_time(*event.create_time);
+  return truncate_with_hash_of(event.event_no, identity);
 }
 
 /// Drops the content type, which is JSON however it is spelled, and the subject unless `other` has one.
@@ -49,7 +50,7 @@ std::optional<std::string> without_format_headers(const std::optional<std::strin
   const auto known = stored_members(other).value_or(std::vector<JsonMember>{});
   std::erase_if(*members, [&](const JsonMember& one) {
     if (one.key == "datacontenttype") return true;
-    return one.key == std::string{kKept} + "subject" &&
+    return one.key == std::string{kPreservedAttributePrefix} + "subject" &&
            std::none_of(known.begin(), known.end(), [&](const JsonMember& has) { return has.key == one.key; });
   });
   return members->empty() ? std::nullopt : std::optional{object_of(*members)};
@@ -57,7 +58,7 @@ std::optional<std::string> without_format_headers(const std::optional<std::strin
 
 /// Returns the headers with numbers and booleans as text, which is the form that all modes of CloudEvents share.
 std::string headers_as_texts(const std::optional<std::string>& headers) {
-  JsonLine line{JsonLine::OnBadUtf8::strict, 256};
+  JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, 256};
   if (const auto members = headers ? stored_members(*headers) : std::nullopt)
     for (const JsonMember& one : *members) {
       const bool is_typed = one.kind == JsonKind::integer || one.kind == JsonKind::boolean;
@@ -68,7 +69,7 @@ std::string headers_as_texts(const std::optional<std::string>& headers) {
 }
 
 /// A repeated event may come in another mode, or with more than was stored: relays without an origin send no headers.
-bool has_headers_of(const NewEvent& holder, const NewEvent& event) {
+bool has_equivalent_headers(const NewEvent& holder, const NewEvent& event) {
   if (origin_of(holder).empty() != origin_of(event).empty() && holder.create_time == event.create_time) return true;
   const std::string kept = holder.event_headers.value_or("");
   return same_json(headers_as_texts(without_format_headers(holder.event_headers, kept)),
@@ -83,36 +84,36 @@ class EventNumberAssigner {
     std::vector<std::string> numbers;
     // The spare number is looked up even if the event's own is free, since the holder of that may have been purged.
     for (const NewEvent& event : events)
-      if (const auto receipt = receipt_of(event)) {
+      if (const auto receipt = parse_received_from(event)) {
         numbers.push_back(event.event_no);
         numbers.push_back(alternative_event_number(event, receipt->origin));
       }
-    look_up(store, numbers);
+    load_stored_events(store, numbers);
     numbers.clear();
     // The event may have been received once already, before its store had an origin.
     for (const NewEvent& event : events)
       if (!origin_of(event).empty() && stored_events_by_number_.contains(event.event_no))
         numbers.push_back(alternative_event_number(event, ""));
-    look_up(store, numbers);
+    load_stored_events(store, numbers);
   }
 
   /// Gives the event its number. Returns true if append()'s result will be final, as no other sender can take it first.
   bool assign_number(NewEvent& event) const {
-    const auto receipt = receipt_of(event);
+    const auto receipt = parse_received_from(event);
     if (!receipt) return true;
     std::string number = number_for(event);
     const NewEvent* holder = stored_event_with_number(number);
-    if (holder != nullptr && has_headers_of(*holder, event)) event.event_headers = holder->event_headers;
-    if (receipt->first_no.empty() && number != event.event_no)
-      event.remark = remark_of({receipt->origin, event.event_no});
-    else if (receipt->first_no.empty() && receipt->origin.empty())
+    if (holder != nullptr && has_equivalent_headers(*holder, event)) event.event_headers = holder->event_headers;
+    if (receipt->original_event_no.empty() && number != event.event_no)
+      event.remark = received_from_remark({receipt->origin, event.event_no});
+    else if (receipt->original_event_no.empty() && receipt->origin.empty())
       event.remark.reset();
     event.event_no = std::move(number);
     return holder != nullptr;
   }
 
  private:
-  void look_up(IEventRepository& store, std::span<const std::string> numbers) {
+  void load_stored_events(IEventRepository& store, std::span<const std::string> numbers) {
     if (numbers.empty()) return;
     const auto keep = [this](Event& event) {
       NewEvent& holder = stored_events_by_number_[event.event_no];
@@ -144,17 +145,18 @@ class EventNumberAssigner {
   std::unordered_map<std::string, NewEvent> stored_events_by_number_;
 };
 
-bool any_received(std::span<const NewEvent> events) {
-  return std::any_of(events.begin(), events.end(), [](const NewEvent& event) { return receipt_of(event).has_value(); });
+bool has_any_received_event(std::span<const NewEvent> events) {
+  return std::any_of(events.begin(), events.end(),
+                     [](const NewEvent& event) { return parse_received_from(event).has_value(); });
 }
 
 // A decorator whose append() keeps apart the events of different senders that have the same number.
-class ReceivingBySender final : public ForwardingRepository {
+class DedupBySenderRepository final : public ForwardingRepository {
  public:
   using ForwardingRepository::ForwardingRepository;
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override {
-    if (!any_received(events)) return inner_->append(events);
+    if (!has_any_received_event(events)) return inner_->append(events);
     std::vector<AppendResult> results;
     while (!events.empty()) {
       // The batch is cut at a repeated number, because its holder is known only after the commit.
@@ -162,7 +164,7 @@ class ReceivingBySender final : public ForwardingRepository {
       std::size_t count = 0;
       while (count < events.size() && numbers.insert(events[count].event_no).second) ++count;
       // An event can lose its own number to another sender, and then its spare one to a repetition of itself.
-      for (AppendResult& result : receive(events.first(count), 2)) results.push_back(std::move(result));
+      for (AppendResult& result : renumber_and_append(events.first(count), 2)) results.push_back(std::move(result));
       events = events.subspan(count);
     }
     return results;
@@ -171,7 +173,7 @@ class ReceivingBySender final : public ForwardingRepository {
  private:
   // Numbers are looked up before the append, because an event that was renumbered only after a conflict would be stored
   // behind the later ones of its aggregate.
-  std::vector<AppendResult> receive(std::span<const NewEvent> events, int more_tries) {
+  std::vector<AppendResult> renumber_and_append(std::span<const NewEvent> events, int more_tries) {
     const EventNumberAssigner plan(*inner_, events);
     std::vector<NewEvent> placed(events.begin(), events.end());
     std::vector<bool> is_final(events.size());
@@ -187,24 +189,24 @@ class ReceivingBySender final : public ForwardingRepository {
       places.push_back(at);
     }
     if (again.empty() || more_tries == 0) return results;
-    std::vector<AppendResult> later = receive(again, more_tries - 1);
+    std::vector<AppendResult> later = renumber_and_append(again, more_tries - 1);
     for (std::size_t at = 0; at < places.size(); ++at) results[places[at]] = std::move(later[at]);
     return results;
   }
 };
 
 // A decorator whose append() identifies a received event by its number alone, whoever sent it.
-class ReceivingByNumber final : public ForwardingRepository {
+class DedupByNumberRepository final : public ForwardingRepository {
  public:
   using ForwardingRepository::ForwardingRepository;
 
   std::vector<AppendResult> append(std::span<const NewEvent> events) override {
-    if (!any_received(events)) return inner_->append(events);
+    if (!has_any_received_event(events)) return inner_->append(events);
     std::vector<NewEvent> plain(events.begin(), events.end());
     for (NewEvent& event : plain) {
-      if (!receipt_of(event)) continue;
+      if (!parse_received_from(event)) continue;
       const auto stored = event.event_headers ? inner_->find(event.event_no) : std::nullopt;
-      if (stored && !stored->event_headers) event.event_headers.reset();  // see has_headers_of()
+      if (stored && !stored->event_headers) event.event_headers.reset();  // see has_equivalent_headers()
       event.remark.reset();
     }
     try {
@@ -214,7 +216,7 @@ class ReceivingByNumber final : public ForwardingRepository {
     }
     // The table has no column for headers. A sender can leave out its extensions, but a relay can't.
     for (std::size_t at = 0; at < events.size(); ++at)
-      if (const auto receipt = receipt_of(events[at]))
+      if (const auto receipt = parse_received_from(events[at]))
         plain[at].event_headers =
             receipt->origin.empty() ? without_format_headers(plain[at].event_headers, "") : std::nullopt;
     return inner_->append(plain);
@@ -224,13 +226,13 @@ class ReceivingByNumber final : public ForwardingRepository {
 }  // namespace
 
 void mark_received(NewEvent& event, std::string_view origin) {
-  Receipt receipt = receipt_of(event).value_or(Receipt{});
+  ReceivedFrom receipt = parse_received_from(event).value_or(ReceivedFrom{});
   if (receipt.origin.empty()) receipt.origin = origin;
-  event.remark = remark_of(receipt);
+  event.remark = received_from_remark(receipt);
 }
 
 std::unique_ptr<IEventRepository> receive_by_sender(std::unique_ptr<IEventRepository> store) {
-  return std::make_unique<ReceivingBySender>(std::move(store));
+  return std::make_unique<DedupBySenderRepository>(std::move(store));
 }
 
 // Only a conflict has a difference; in other results that member is free to carry the number through an Appender.
@@ -240,7 +242,7 @@ std::optional<std::string> renumbered_as(const AppendResult& result) {
 }
 
 std::unique_ptr<IEventRepository> receive_by_number(std::unique_ptr<IEventRepository> store) {
-  return std::make_unique<ReceivingByNumber>(std::move(store));
+  return std::make_unique<DedupByNumberRepository>(std::move(store));
 }
 
 }  // namespace waybill

@@ -13,7 +13,7 @@ namespace waybill {
 namespace {
 
 /// Each pair is an inclusive range. The joiners U+200C and U+200D are not listed, as scripts and emoji need them.
-constexpr std::array<std::pair<char32_t, char32_t>, 8> kUnprintable{{
+constexpr std::array<std::pair<char32_t, char32_t>, 8> kUnprintableCodePointRanges{{
     {0x0000, 0x001F},  // C0
     {0x007F, 0x009F},  // DEL, and C1, which some terminals obey as well
     {0x061C, 0x061C},  // Arabic letter mark
@@ -39,7 +39,7 @@ std::string replace_unprintable(std::string_view text, void (*write)(char32_t, s
     const std::string_view character = text.substr(at, utf8::character_at(text, at));
     const char32_t code = character.empty() ? U'\uFFFD' : code_point_of(character);
     const auto holds = [code](const auto& range) { return code >= range.first && code <= range.second; };
-    if (character.empty() || std::any_of(kUnprintable.begin(), kUnprintable.end(), holds))
+    if (character.empty() || std::any_of(kUnprintableCodePointRanges.begin(), kUnprintableCodePointRanges.end(), holds))
       write(code, out);
     else
       out += character;
@@ -53,7 +53,7 @@ char upper_hex_digit(unsigned value) { return "0123456789ABCDEF"[value & 15U]; }
 bool is_plain_in_shell(char c) { return is_alnum(c) || std::string_view("_-+.,:/@").find(c) != std::string_view::npos; }
 
 /// The spelling uses printf because dash has no $'…'. Only final line feeds need that form, since $(…) drops them.
-std::string spelled_for_shell(std::string_view text) {
+std::string quote_with_printf_escapes(std::string_view text) {
   const std::size_t end = text.find_last_not_of('\n') + 1;
   std::string word = "\"$(printf -- '";
   for (const char c : text.substr(0, end)) {
@@ -101,7 +101,7 @@ std::string printable_json(std::string_view json) {
 
 std::string shell_word(std::string_view text) {
   if (!text.empty() && std::all_of(text.begin(), text.end(), is_plain_in_shell)) return std::string{text};
-  if (text.find('`') != std::string_view::npos || printable_line(text) != text) return spelled_for_shell(text);
+  if (text.find('`') != std::string_view::npos || printable_line(text) != text) return quote_with_printf_escapes(text);
   std::string word = "'";
   for (const char c : text) word += c == '\'' ? std::string_view{"'\\''"} : std::string_view{&c, 1};
   return word + "'";

@@ -19,14 +19,14 @@
 namespace waybill {
 namespace {
 
-using Views = std::vector<std::string_view>;
+using StringViews = std::vector<std::string_view>;
 
 constexpr std::size_t kMaxUrlCharactersShown = 300;  ///< characters of a URL in a message
 constexpr std::size_t kNotFound = std::string_view::npos;
 
 /// The options of http and https whose values may be shown. Any other is likely to be the receiver's own, pasted with
 /// its address, and those hold keys under any name: code, sig, auth.
-constexpr std::string_view kShownWebOptions =
+constexpr std::string_view kNonSecretHttpOptions =
     " mode batch_events batch_bytes method content_type hide_path header_file token_file sign_secret_file concurrency"
     " timeout connect_timeout ca_file client_cert_file client_key_file verify proxy deliver_on retry_on reject_on"
     " wait_on retry_after_max gone_pause response_limit fields template template_file compression ";
@@ -42,8 +42,8 @@ std::string_view after_separator(std::string_view text, std::string_view front) 
   return text.substr(std::min(front.size() + 1, text.size()));
 }
 
-Views pieces_between(std::string_view text, std::string_view marks) {
-  Views pieces;
+StringViews split_at_any_of(std::string_view text, std::string_view marks) {
+  StringViews pieces;
   for (; !text.empty(); text = after_separator(text, pieces.back())) pieces.push_back(text_before_any_of(text, marks));
   return pieces;
 }
@@ -78,7 +78,7 @@ struct UrlPieces {
 
   /// True when an @ behind the host may be the end of a password that was not escaped: `db:u:p@host`,
   /// `db://u:12/3@host`, `db://u:p@x/y@host`. Hiding too much is then the smaller harm.
-  [[nodiscard]] bool may_be_mistyped() const {
+  [[nodiscard]] bool may_have_unescaped_password() const {
     if (!has_authority) return scheme != "sqlite" && scheme != "memory" && scheme != "exec";
     if (has_bad_port() || contains_text(scheme, "@")) return true;
     if (!contains_text(rest, "@")) return false;
@@ -135,7 +135,7 @@ bool looks_random(std::string_view escaped) {
 }
 
 /// Hides everything from the scheme to the last @, because nobody knows where the password ends.
-void add_possible_password(const UrlPieces& url, Views& secrets) {
+void add_possible_password(const UrlPieces& url, StringViews& secrets) {
   const std::size_t at = url.text.rfind('@');
   if (at == kNotFound) {
     if (url.has_bad_port() && !url.port.empty() && url.port != "*") secrets.push_back(url.port);  // the @ is missing
@@ -147,22 +147,22 @@ void add_possible_password(const UrlPieces& url, Views& secrets) {
 
 /// True when the URL has nothing but the user to log in with, so that this may be a token. A database's password may
 /// also come from the environment.
-bool has_only_user(const UrlPieces& url) {
+bool is_user_the_only_credential(const UrlPieces& url) {
   const auto is_other_login = [](std::string_view option) {
-    return is_among(text_before_any_of(option, "="), "password_file|password_command|creds_file");
+    return matches_any_choice(text_before_any_of(option, "="), "password_file|password_command|creds_file");
   };
-  const Views options = pieces_between(url.query, "&");
+  const StringViews options = split_at_any_of(url.query, "&");
   const std::string_view user = text_before_any_of(url.login, ":");
   return !user.empty() && after_separator(url.login, user).empty() && !is_database_scheme(url.scheme) &&
          std::none_of(options.begin(), options.end(), is_other_login);
 }
 
-void add_login(const UrlPieces& url, Views& secrets) {
+void add_login_secrets(const UrlPieces& url, StringViews& secrets) {
   const std::string_view user = text_before_any_of(url.login, ":");
   const std::string_view password = after_separator(url.login, user);
   const bool is_bare = takes_bare_secret(url.scheme) && user.size() == url.login.size();
   const bool is_token = url.is_web() ? !user.empty() && (password.empty() || looks_random(user))
-                                     : has_only_user(url) && (is_bare || looks_random(user));
+                                     : is_user_the_only_credential(url) && (is_bare || looks_random(user));
   if (is_token)
     secrets.push_back(url.login);
   else if (user.size() < url.login.size())
@@ -170,7 +170,7 @@ void add_login(const UrlPieces& url, Views& secrets) {
 }
 
 /// A key may start after any ? or &, but a value ends only at &, since either may be unescaped by mistake.
-void add_secret_values(std::string_view text, Views& secrets) {
+void add_secret_values(std::string_view text, StringViews& secrets) {
   constexpr std::string_view kMarks = "?&";
   for (std::size_t mark = text.find_first_of(kMarks); mark < text.size(); mark = text.find_first_of(kMarks, mark + 1)) {
     const std::size_t key_end = text.find_first_of("=?&", mark + 1);
@@ -186,9 +186,9 @@ void add_secret_values(std::string_view text, Views& secrets) {
 }
 
 /// Hides the login of a URL in an option, such as a proxy. It may be escaped, lack a scheme, or hold an unescaped &.
-void add_login_of_url_in_option(std::string_view query, Views& secrets) {
+void add_login_of_url_in_option(std::string_view query, StringViews& secrets) {
   const char* begin = nullptr;
-  for (const std::string_view option : pieces_between(query, "&")) {
+  for (const std::string_view option : split_at_any_of(query, "&")) {
     const std::string_view key = text_before_any_of(option, "=");
     const std::string_view value = after_separator(option, key);
     if (key.ends_with("_file") || key == "socket" || key == "query") continue;
@@ -202,31 +202,31 @@ void add_login_of_url_in_option(std::string_view query, Views& secrets) {
   }
 }
 
-void add_credentials(const UrlPieces& url, Views& secrets) {
-  if (url.may_be_mistyped())
+void add_credentials(const UrlPieces& url, StringViews& secrets) {
+  if (url.may_have_unescaped_password())
     add_possible_password(url, secrets);
   else
-    add_login(url, secrets);
+    add_login_secrets(url, secrets);
   add_login_of_url_in_option(url.query, secrets);
   add_secret_values(url.text, secrets);
 }
 
-void add_secret_path(const UrlPieces& url, Views& secrets) {
+void add_secret_path(const UrlPieces& url, StringViews& secrets) {
   if (!url.is_web() || url.path.size() < 2) return;
   std::string_view hide_path = "auto";
-  for (const std::string_view option : pieces_between(url.query, "&"))
+  for (const std::string_view option : split_at_any_of(url.query, "&"))
     if (const std::string_view key = text_before_any_of(option, "="); key == "hide_path")
       hide_path = after_separator(option, key);
   if (hide_path == "no") return;
   if (hide_path != "auto") secrets.push_back(url.path.substr(1));  // A mistyped yes hides it too.
-  for (const std::string_view segment : pieces_between(url.path, "/"))
+  for (const std::string_view segment : split_at_any_of(url.path, "/"))
     if (looks_random(segment)) secrets.push_back(segment);
 }
 
 /// A name that looks random is a key by itself, as in `/hook?KEY`; its = may be padding.
 void add_unknown_options(std::string_view query, const std::function<bool(std::string_view)>& is_known,
-                         Views& secrets) {
-  for (const std::string_view option : pieces_between(query, "&")) {
+                         StringViews& secrets) {
+  for (const std::string_view option : split_at_any_of(query, "&")) {
     const std::string_view key = text_before_any_of(option, "=");
     if (is_known(key)) continue;
     const std::string_view secret = looks_random(key) ? option : after_separator(option, key);
@@ -235,8 +235,8 @@ void add_unknown_options(std::string_view query, const std::function<bool(std::s
 }
 
 /// Hides secrets in the arguments of exec:, which may be URLs or USER:PASSWORD@HOST.
-void add_secrets_of_exec_arguments(std::string_view command, Views& secrets) {
-  for (const std::string_view word : pieces_between(command, " ")) {
+void add_secrets_of_exec_arguments(std::string_view command, StringViews& secrets) {
+  for (const std::string_view word : split_at_any_of(command, " ")) {
     if (!contains_text(text_before_any_of(word, "@"), ":")) continue;
     const UrlPieces url{contains_text(word, "://") ? from_first_url(word) : word};
     add_credentials(url, secrets);
@@ -244,7 +244,7 @@ void add_secrets_of_exec_arguments(std::string_view command, Views& secrets) {
   }
 }
 
-std::string replace_secrets_with_stars(std::string_view text, Views secrets) {
+std::string replace_secrets_with_stars(std::string_view text, StringViews secrets) {
   std::sort(secrets.begin(), secrets.end(), [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
   std::string shown;
   std::size_t done = 0;
@@ -260,10 +260,10 @@ std::string without_unknown_values(std::string_view text, std::span<const Option
   const auto is_known = [known](std::string_view key) {
     return std::any_of(known.begin(), known.end(), [key](const OptionSpec& spec) { return spec.name == key; });
   };
-  Views secrets = secrets_of_url(text);
+  StringViews secrets = secrets_of_url(text);
   add_unknown_options(after_separator(text, text_before_any_of(text, "?")), is_known, secrets);
   // Without options, the scheme may be unknown too, as `tls://TOKEN@host` is.
-  if (const UrlPieces url{text}; known.empty() && has_only_user(url)) secrets.push_back(url.login);
+  if (const UrlPieces url{text}; known.empty() && is_user_the_only_credential(url)) secrets.push_back(url.login);
   return replace_secrets_with_stars(text, std::move(secrets));
 }
 
@@ -271,12 +271,12 @@ std::string without_unknown_values(std::string_view text, std::span<const Option
 
 std::vector<std::string_view> secrets_of_url(std::string_view text) {
   const UrlPieces url{text};
-  Views secrets;
+  StringViews secrets;
   add_credentials(url, secrets);
   add_secret_path(url, secrets);
   if (const std::string_view rest = connection_string_from_password_on(text); !rest.empty()) secrets.push_back(rest);
   const auto is_shown = [](std::string_view key) {
-    return contains_text(kShownWebOptions, " " + std::string{key} + " ");
+    return contains_text(kNonSecretHttpOptions, " " + std::string{key} + " ");
   };
   if (url.is_web()) add_unknown_options(url.query, is_shown, secrets);
   if (url.scheme == "exec") add_secrets_of_exec_arguments(url.path, secrets);
@@ -291,7 +291,7 @@ std::string_view from_first_url(std::string_view text) {
 }
 
 std::string without_secrets(std::string_view message) {
-  Views secrets;
+  StringViews secrets;
   for (std::string_view left = from_first_url(message); !left.empty();) {
     std::string_view url = text_before_any_of(left, " ");
     // A quotation mark ends the URL, as in JSON, unless it may stand in a password.

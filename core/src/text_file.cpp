@@ -18,10 +18,10 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kLargestTextFile = 16U << 20U;
+constexpr std::size_t kMaxTextFileBytes = 16U << 20U;
 
 struct WideEncoding {
-  std::string_view mark;
+  std::string_view byte_order_mark;
   const char* name;
 };
 
@@ -38,7 +38,7 @@ std::string bytes_of_file(const std::string& path) {
   std::array<char, 4096> block{};
   while (const std::size_t count = std::fread(block.data(), 1, block.size(), file.get())) {
     bytes.append(block.data(), count);
-    if (bytes.size() > kLargestTextFile) throw ConfigError("it has more than 16 MiB");
+    if (bytes.size() > kMaxTextFileBytes) throw ConfigError("it has more than 16 MiB");
   }
   if (std::ferror(file.get()) != 0) throw ConfigError(std::generic_category().message(errno));
   return bytes;
@@ -60,7 +60,7 @@ std::string wide_to_utf8(std::string bytes, const std::string& encoding) {
   return text;
 }
 
-std::string with_line_feeds(std::string_view text) {
+std::string normalize_line_endings(std::string_view text) {
   const std::string_view line_end = text.find('\n') == std::string_view::npos ? "\r" : "\r\n";
   std::string lines;
   for (auto end = text.find(line_end); end != std::string_view::npos; end = text.find(line_end)) {
@@ -78,11 +78,11 @@ std::string read_text_file(const std::string& path, std::string_view what) {
   try {
     std::string text = bytes_of_file(path);
     for (const WideEncoding& encoding : kWideEncodings)
-      if (text.starts_with(encoding.mark)) text = wide_to_utf8(text, encoding.name);
+      if (text.starts_with(encoding.byte_order_mark)) text = wide_to_utf8(text, encoding.name);
     if (text.starts_with(kUtf8Mark)) text.erase(0, kUtf8Mark.size());
     if (text.find('\0') != std::string::npos)
       throw ConfigError("it holds NUL bytes, as UTF-16 without a byte-order mark does; save it as UTF-8");
-    return with_line_feeds(text);
+    return normalize_line_endings(text);
   } catch (const ConfigError& error) {
     throw ConfigError(std::string{what} + ": can't read '" + path + "': " + error.what());
   }

@@ -34,7 +34,7 @@ class Flowing {
  protected:
   struct Sent {
     Event event;
-    Try tried;
+    DeliveryStart tried;
   };
 
   Event fresh() {
@@ -72,7 +72,7 @@ class Flowing {
   }
   [[nodiscard]] Limits limits() const {
     Limits all;
-    flow.add_limits("", all);
+    flow.report_limits("", all);
     return all;
   }
   [[nodiscard]] std::size_t rate() const { return limits().at(0).value; }
@@ -88,21 +88,21 @@ class Flowing {
 TEST_CASE_METHOD(Flowing, "sixteen failures in a row throttle retries, but never new events") {
   send_new(1);
   send_new(15, Outcome::retry("HTTP 500"));
-  CHECK(flow.most_retries(now, settings) == kUnlimited);
-  CHECK_FALSE(flow.gives_way(now, settings));
+  CHECK(flow.retry_limit(now, settings) == kUnlimited);
+  CHECK_FALSE(flow.yields_to_other_relays(now, settings));
   send_new(1, Outcome::retry("HTTP 500"));
-  CHECK(flow.most_retries(now + 999ms, settings) == 0);
-  CHECK(flow.gives_way(now, settings));
-  CHECK(flow.most_retries(now + 1s, settings) == 5);
-  CHECK_FALSE(flow.gives_way(now + 1s, settings));
+  CHECK(flow.retry_limit(now + 999ms, settings) == 0);
+  CHECK(flow.yields_to_other_relays(now, settings));
+  CHECK(flow.retry_limit(now + 1s, settings) == 5);
+  CHECK_FALSE(flow.yields_to_other_relays(now + 1s, settings));
   send_new(10'000, GENERATE(Outcome::retry("HTTP 500"), doubtful()));
-  CHECK(flow.most_events(now) == kUnlimited);
+  CHECK(flow.claim_limit(now) == kUnlimited);
   CHECK(flow.pause(now, settings) > 19s);
   now += 1min;
   (void)begin(failed(fresh()));
-  CHECK(flow.next_round(now, settings) == now + 30s);
+  CHECK(flow.next_retries_at(now, settings) == now + 30s);
   send_new(1);
-  CHECK(flow.most_retries(now, settings) == kUnlimited);
+  CHECK(flow.retry_limit(now, settings) == kUnlimited);
   CHECK(flow.is_healthy_and_unlimited());
 }
 
@@ -128,7 +128,7 @@ TEST_CASE_METHOD(Flowing, "an endpoint is down after one second of ambiguous fai
     send_new(1, doubtful());
   }
   CHECK(flow.down_since() == now);
-  CHECK(flow.next_round(now, settings) == now + 1s);
+  CHECK(flow.next_retries_at(now, settings) == now + 1s);
   send_new(1, Outcome::retry("HTTP 500"));
   CHECK_FALSE(flow.down_since());
 }
@@ -137,14 +137,14 @@ TEST_CASE_METHOD(Flowing, "consecutive refusals pause an endpoint, and more even
   std::vector<int> rounds(7);
   const Duration retry_after = GENERATE(0s, 45s);
   for (int& round : rounds) {
-    for (; flow.most_events(now) > 0; ++round) send_new(1, refusal(retry_after), 0s);
+    for (; flow.claim_limit(now) > 0; ++round) send_new(1, refusal(retry_after), 0s);
     CHECK(flow.pause_end() == now + std::max(retry_after, flow.pause(now, settings)));
     now = flow.pause_end();
   }
   CHECK(rounds == std::vector{16, 48, 192, 768, 1000, 1000, 1000});
   send_new(1);
   send_new(16, refusal());
-  CHECK(flow.most_events(now) == 0);
+  CHECK(flow.claim_limit(now) == 0);
 }
 
 TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after a success, and none after try_now") {
@@ -152,11 +152,11 @@ TEST_CASE_METHOD(Flowing, "Retry-After delays all retries, only its event after 
   send(event, refusal(1h));
   const Timestamp end = now + 1h;
   CHECK(flow.delay_without_attempt(event, refusal(1h), settings) < 1s);
-  CHECK(flow.next_round(now, settings) == end);
-  CHECK(flow.most_events(now) == kUnlimited);
+  CHECK(flow.next_retries_at(now, settings) == end);
+  CHECK(flow.claim_limit(now) == kUnlimited);
   const bool is_tried = GENERATE(false, true);
   is_tried ? flow.try_now(now) : send_new(1);
-  CHECK(flow.most_retries(now, settings) > 0);
+  CHECK(flow.retry_limit(now, settings) > 0);
   CHECK(flow.take_retry_after(event) == (is_tried ? Timestamp{} : end));
   CHECK(flow.take_retry_after(event) == Timestamp{});
 }
@@ -170,7 +170,7 @@ TEST_CASE_METHOD(Flowing, "without a preset, a refusal pauses an endpoint, but a
   CHECK(flow.pause_end() == now + 1min);
   CHECK_FALSE(flow.delay_without_attempt(bad, refusal(1min), settings));
   flow.try_now(now);
-  CHECK(flow.most_events(now) == 1);
+  CHECK(flow.claim_limit(now) == 1);
   send_new(1);
   for (const Duration wait : {1500ms, 2250ms, 3375ms}) {
     send(bad, refusal());
@@ -189,10 +189,10 @@ TEST_CASE_METHOD(Flowing, "an unreachable endpoint gets one probe at a time, unl
   const Sent probe = begin(fresh());
   end(earlier, Outcome::unavailable("refused"));
   CHECK(flow.outages() == 1);
-  CHECK(flow.most_events(now + 59s) == 0);
-  CHECK(flow.most_events(now + 1min) == 1);
+  CHECK(flow.claim_limit(now + 59s) == 0);
+  CHECK(flow.claim_limit(now + 1min) == 1);
   flow.cancel(probe.tried);
-  CHECK(flow.most_events(now) == 1);
+  CHECK(flow.claim_limit(now) == 1);
 }
 
 TEST_CASE_METHOD(Flowing, "an endpoint is no longer reported as down once no events are left to probe it") {
@@ -233,7 +233,7 @@ TEST_CASE_METHOD(Flowing,
   CHECK(flow.starts_allowed_within(1s) == 142);
   now += 1s;
   (void)fill_slots();
-  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_begin() - now) == 108ms);
+  CHECK(std::chrono::round<std::chrono::milliseconds>(flow.next_send_time() - now) == 108ms);
   send_new(240);
   CHECK(rate() > 1400);
   send_new(30);
@@ -411,10 +411,10 @@ TEST_CASE_METHOD(Flowing, "failures recorded by another relay throttle this rela
   CHECK_FALSE(flow.is_failure_run_over(noted));
   flow.adopt(noted);
   (void)begin(failed(fresh()));
-  CHECK(flow.next_round(now, settings) == now + 10s);
-  CHECK_FALSE(flow.gives_way(now, settings));
-  CHECK_FALSE(flow.lacks_probe(now + 12s));
-  CHECK(flow.lacks_probe(now + 13s));
+  CHECK(flow.next_retries_at(now, settings) == now + 10s);
+  CHECK_FALSE(flow.yields_to_other_relays(now, settings));
+  CHECK_FALSE(flow.is_probe_overdue(now + 12s));
+  CHECK(flow.is_probe_overdue(now + 13s));
   SECTION("by a delivery") { send_new(1); }
   SECTION("with no failed event left") { flow.end_run(now); }
   CHECK(flow.is_failure_run_over(noted));

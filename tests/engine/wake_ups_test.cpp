@@ -18,7 +18,7 @@ class IdleCrew {
   void find_nothing(std::size_t number, bool wakes_on_commits) {
     Member& one = workers_[number];
     if (one.sleeper) return;
-    one.sleeper = wake_ups_.begin_wait(number, wakes_on_commits, one.alarms_seen);
+    one.sleeper = wake_ups_.begin_wait(number, wakes_on_commits, one.wake_alls_seen);
     wait(number);
   }
   void end_wait(std::size_t number, bool saw_commit) {
@@ -28,12 +28,12 @@ class IdleCrew {
     if (saw_commit && wake_ups_.watcher() == number)
       for (Member& other : workers_) other.must_wake |= other.sleeper && other.sleeper->wakes_on_commits;
     const bool notifies = wake_ups_.end_wait(*one.sleeper, saw_commit);
-    one = {std::nullopt, wake_ups_.alarms()};
+    one = {std::nullopt, wake_ups_.wake_all_count()};
     if (notifies) notify_all();
   }
-  void raise_alarm() {
+  void signal_wake_all() {
     for (Member& one : workers_) one.must_wake = true;
-    wake_ups_.raise_alarm();
+    wake_ups_.signal_wake_all();
     notify_all();
   }
 
@@ -49,15 +49,15 @@ class IdleCrew {
 
  private:
   struct Member {
-    std::optional<WakeUps::Sleeper> sleeper;  ///< It is empty while the worker claims.
-    std::uint64_t alarms_seen{0};
+    std::optional<WakeUps::WaitingWorker> sleeper;  ///< It is empty while the worker claims.
+    std::uint64_t wake_alls_seen{0};
     bool must_wake{false};
   };
 
   void wait(std::size_t number) {
     const Member& one = workers_[number];
     if (!one.sleeper) return;
-    if (!wake_ups_.is_woken(*one.sleeper)) return static_cast<void>(wake_ups_.try_to_watch(*one.sleeper));
+    if (!wake_ups_.is_woken(*one.sleeper)) return static_cast<void>(wake_ups_.try_become_watcher(*one.sleeper));
     RC_ASSERT(one.must_wake);  // A worker that is woken in vain costs the store a claim.
     end_wait(number, false);
   }
@@ -73,10 +73,10 @@ class IdleCrew {
 
 TEST_CASE("a wake-up that comes between a worker's claim and its wait is not lost") {
   WakeUps wake_ups;
-  const std::uint64_t before_claim = wake_ups.alarms();
-  wake_ups.raise_alarm();
+  const std::uint64_t before_claim = wake_ups.wake_all_count();
+  wake_ups.signal_wake_all();
   CHECK(wake_ups.is_woken(wake_ups.begin_wait(0, true, before_claim)));
-  CHECK_FALSE(wake_ups.is_woken(wake_ups.begin_wait(0, true, wake_ups.alarms())));
+  CHECK_FALSE(wake_ups.is_woken(wake_ups.begin_wait(0, true, wake_ups.wake_all_count())));
 }
 
 TEST_CASE("one idle worker always watches for commits, and workers wake exactly when they must") {
@@ -91,7 +91,7 @@ TEST_CASE("one idle worker always watches for commits, and workers wake exactly 
       else if (action < 9)
         crew.end_wait(worker, *rc::gen::arbitrary<bool>());
       else
-        crew.raise_alarm();
+        crew.signal_wake_all();
       crew.check();
     }
   });

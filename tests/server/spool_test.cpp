@@ -7,7 +7,7 @@ namespace {
 
 TEST_CASE("a spool buffer returns the appended bytes and frees its quota, both in memory and on disk") {
   const auto memory = GENERATE(as<std::size_t>{}, 0, 30'000, 1'000'000);
-  server::SpoolSpace space{memory, 100'000};
+  server::SpoolBudget space{memory, 100'000};
   server::Spool spool{space};
   std::string whole;
   for (char letter = 'a'; letter <= 'z'; ++letter) {

@@ -47,12 +47,12 @@ class FollowedRows {
     while (rows.erase_some_due_rows(erase)) continue;
     return left();
   }
-  Numbers clean(input::PurgedRows& rows) {
+  Numbers clean(input::RowsOfPurgedEvents& rows) {
     (void)store->purge(Timestamp::max(), SIZE_MAX);
     rows.erase_due(erase);
     return left();
   }
-  void read(input::PurgedRows& rows, const std::vector<NewEvent>& events) {
+  void read(input::RowsOfPurgedEvents& rows, const std::vector<NewEvent>& events) {
     for (const NewEvent& event : events) {
       const LogEvent row = row_of(event);
       rows.add({&row, 1});
@@ -86,7 +86,7 @@ TEST_CASE("delete_after: a row is deleted only once its event is delivered every
         Event event;
         event.publish_status = status;
         event.update_time = kNow - age - beyond;
-        const std::optional<Timestamp> due = input::row_due(event, is_owed, age, kNow);
+        const std::optional<Timestamp> due = input::row_deletion_time(event, is_owed, age, kNow);
         CHECK(due.has_value() == (status != Status::cancelled));
         CHECK((due && *due <= kNow) == (status == Status::succeeded && !is_owed && beyond >= Duration{0}));
       }
@@ -137,7 +137,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept for the configured t
 TEST_CASE_METHOD(FollowedRows, "delete_after: a row is kept until every subscription has finished with its event") {
   const bool is_straight = GENERATE(false, true);
   input::DeliveredRows by_store(*store, "log", Seconds{0});
-  input::PurgedRows straight(*store, 1000);
+  input::RowsOfPurgedEvents straight(*store, 1000);
   const auto left_now = [&] { return is_straight ? clean(straight) : clean(by_store); };
   Subscriptions subscriptions(*store);
   REQUIRE(subscriptions.add(subscription_named("billing")));
@@ -180,12 +180,12 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a deletion that fails is tried aga
 
 TEST_CASE_METHOD(FollowedRows, "delete_after: any number of scattered dead events takes bounded memory") {
   input::DeliveredRows rows(*store, "log", Seconds{0});
-  constexpr std::size_t kDead = input::DeliveredRows::kMostRanges + 100;
+  constexpr std::size_t kDead = input::DeliveredRows::kMaxWaitingRanges + 100;
   for (std::size_t at = 0; at < kDead; ++at)
     insert({make_event("bad" + std::to_string(at)), make_event("good" + std::to_string(at))});
   route();
   CHECK(clean(rows).size() == kDead);
-  CHECK(rows.waiting_ranges() == input::DeliveredRows::kMostRanges);
+  CHECK(rows.waiting_ranges() == input::DeliveredRows::kMaxWaitingRanges);
   REQUIRE(store->requeue({}, SIZE_MAX) == kDead);
   for (const Event& event : store->claim(claim_request(10000)).events) succeed(*store, event);
   CHECK(clean(rows).empty());
@@ -202,7 +202,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after: a clock that is set back keeps no 
 }
 
 TEST_CASE_METHOD(FollowedRows, "delete_after straight through: only the rows of events that have left are deleted") {
-  input::PurgedRows rows(*store, 1000);
+  input::RowsOfPurgedEvents rows(*store, 1000);
   const std::string long_number = "bad" + std::string(70, 'x');
   read(rows, {make_event("bad"), make_event(long_number), make_event("good")});
   // One row repeats the event of another, and one gives no event.
@@ -221,7 +221,7 @@ TEST_CASE_METHOD(FollowedRows, "delete_after straight through: only the rows of 
 
 TEST_CASE_METHOD(FollowedRows,
                  "delete_after straight through: a row whose deletion fails is tried again, with bounded memory") {
-  input::PurgedRows rows(*store, 1000);
+  input::RowsOfPurgedEvents rows(*store, 1000);
   failure = GENERATE(ErrorCode::busy, ErrorCode::denied);
   locked = "locked";
   for (const char* number : {"locked", "later"}) {
@@ -230,7 +230,7 @@ TEST_CASE_METHOD(FollowedRows,
     CHECK_THROWS_AS(clean(rows), StorageError);
   }
   CHECK(left() == Numbers{"locked"});
-  CHECK(rows.holds_position() == (failure == ErrorCode::busy));
+  CHECK(rows.blocks_position_advance() == (failure == ErrorCode::busy));
   locked = "e1";
   read(rows, make_events("e", 100));
   route();
@@ -240,7 +240,7 @@ TEST_CASE_METHOD(FollowedRows,
   (void)clean(rows);
   CHECK(rows.take_abandoned_row_count() == left().size());
   CHECK(left().size() >= 100);
-  CHECK_FALSE(rows.holds_position());
+  CHECK_FALSE(rows.blocks_position_advance());
 }
 
 }  // namespace waybill::test

@@ -39,7 +39,7 @@ struct BatchModel {
       if (std::exchange(saved, safe) != safe) saved_at = now;
     }
     RC_ASSERT(positions.saved().position == batches[saved].position);
-    RC_ASSERT(batches[saved].milestones == batches[safe].milestones);
+    RC_ASSERT(batches[saved].forced_saves == batches[safe].forced_saves);
     RC_ASSERT(batches[saved].rows == batches[safe].rows || now - saved_at < 1s);
     RC_ASSERT(saved == safe || now - saved_at < 10s);
   }
@@ -59,7 +59,7 @@ TEST_CASE("with a durable store, the saved log position follows the stored event
 TEST_CASE("with a memory store, the saved log position never passes an undelivered event or undeleted row") {
   check_property("as the model", [] {
     const bool deletes_rows = *rc::gen::arbitrary<bool>();
-    input::StraightPositions positions(deletes_rows);
+    input::BufferOnlyPositions positions(deletes_rows);
     BatchModel model{positions};
     std::size_t delivered = 0;
     std::size_t deleted = 0;

@@ -212,9 +212,9 @@ TEST_CASE("a log source discards only its own buffered events, even if a subscri
   request.owner = "route";
   request.limit = 1;
   const Event under_way = store->claim(request).events.at(0);
-  CHECK_FALSE(buffered.drop());
+  CHECK_FALSE(buffered.discard_own_events());
   (void)store->settle(std::array{Settlement{token_of(under_way), Command::succeed, {}, {}, false}});
-  CHECK(buffered.drop());
+  CHECK(buffered.discard_own_events());
   CHECK(store->query({}, {}).size() == 1);
   CHECK(store->find("other").value_or(Event{}).id == stored[1].id);
 }

@@ -7,18 +7,18 @@ namespace waybill::test {
 
 TEST_CASE("a consumer's saved position survives a round trip, and malformed ones are refused") {
   for (const char* text : {"waybill -1", "waybill 7", "waybill 7 6 0-6 at noon"})
-    CHECK(brokers::LogPlace::parse(text).value().text() == text);
+    CHECK(brokers::PartitionPosition::parse(text).value().text() == text);
   for (const char* text : {"", "other 7", "waybill", "waybill seven", "waybill -2", "waybill 7 six 0-6",
                            "waybill 7 -1 0-6", "waybill 7 7 0-7"}) {
     CAPTURE(text);
-    CHECK_FALSE(brokers::LogPlace::parse(text));
+    CHECK_FALSE(brokers::PartitionPosition::parse(text));
   }
 }
 
 TEST_CASE("a consumer that joins another group does not reuse the old group's offsets") {
-  const std::string checkpoint = brokers::checkpoint_of({{"orders", {{0, {.next = 7}}}}}, "billing");
-  CHECK(brokers::places_of(checkpoint, "billing").at("orders").at(0).next == 7);
-  CHECK(brokers::places_of(checkpoint, "shipping").empty());
+  const std::string checkpoint = brokers::format_partition_checkpoint({{"orders", {{0, {.next = 7}}}}}, "billing");
+  CHECK(brokers::parse_partition_checkpoint(checkpoint, "billing").at("orders").at(0).next == 7);
+  CHECK(brokers::parse_partition_checkpoint(checkpoint, "shipping").empty());
 }
 
 }  // namespace waybill::test

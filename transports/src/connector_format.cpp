@@ -21,16 +21,16 @@ namespace {
 using brokers::Message;
 
 /// What a connector's converters make of a row.
-struct RecordForm {
+struct DebeziumRecordFormat {
   std::string_view converters;
   std::string_view mode{};  ///< It is empty if Waybill can't write such records.
   std::string_view key{};
 };
 
-constexpr RecordForm kPlainForm{"StringConverter", "debezium"};
-constexpr const char* kFormatsPage = " (docs/reference/other-outboxes.md)";
+constexpr DebeziumRecordFormat kStringConverterFormat{"StringConverter", "debezium"};
+constexpr const char* kFormatsDocReference = " (docs/reference/other-outboxes.md)";
 
-RecordForm form_of(const Message& record, bool has_integer_key) {
+DebeziumRecordFormat detect_record_format(const Message& record, bool has_integer_key) {
   const auto has_schema = [](const std::string& text) {
     return text.starts_with('\0') ||
            (text.starts_with(R"({"schema":{"type":)") && text.find(R"(},"payload":)") != std::string::npos);
@@ -39,14 +39,16 @@ RecordForm form_of(const Message& record, bool has_integer_key) {
   if (record.body.starts_with("Struct{")) return {"StringConverter with an envelope or an expanded payload"};
   const bool quotes_key = record.key.starts_with('"');
   if (!record.body.starts_with('"'))
-    return quotes_key ? RecordForm{"JsonConverter with an expanded payload", "debezium", R"("{aggregate_id}")"}
-                      : kPlainForm;
+    return quotes_key
+               ? DebeziumRecordFormat{"JsonConverter with an expanded payload", "debezium", R"("{aggregate_id}")"}
+               : kStringConverterFormat;
   if (quotes_key || has_integer_key) return {"JsonConverter", "debezium-json"};
   return {"StringConverter for keys and JsonConverter for values"};
 }
 
 /// Returns the router's latest record of each topic.
-std::map<std::string, Message> routed_records([[maybe_unused]] Url url, [[maybe_unused]] const std::string& glob) {
+std::map<std::string, Message> latest_debezium_records([[maybe_unused]] Url url,
+                                                       [[maybe_unused]] const std::string& glob) {
   std::map<std::string, Message> latest;
 #ifdef WAYBILL_WITH_KAFKA
 #ifdef WAYBILL_WITH_SHAPING
@@ -83,17 +85,20 @@ void add_header_findings(const std::map<std::string, Message>& records, std::vec
                       "(docs/reference/existing-tables.md)"});
 }
 
-Finding format_finding(const std::map<std::string, Message>& records, const RecordForm& form, bool has_integer_key) {
+Finding format_finding(const std::map<std::string, Message>& records, const DebeziumRecordFormat& form,
+                       bool has_integer_key) {
   std::string seen = "topic '" + records.begin()->first + "' has records as of " + std::string{form.converters};
   for (const auto& [topic, record] : records)
-    if (const RecordForm other = form_of(record, has_integer_key); other.converters != form.converters)
+    if (const DebeziumRecordFormat other = detect_record_format(record, has_integer_key);
+        other.converters != form.converters)
       return {Finding::Level::error, "format",
               seen.append(", but '").append(topic).append("' as of ").append(other.converters),
-              std::string{"add the mode= of this table's connector to the Kafka URL"} + kFormatsPage};
+              std::string{"add the mode= of this table's connector to the Kafka URL"} + kFormatsDocReference};
   if (!form.mode.empty())
     return {Finding::Level::ok, "format", seen + "; mode=" + std::string{form.mode} + " writes the same", {}};
   return {Finding::Level::error, "format", seen + ", which Waybill can't write",
-          std::string{"prepare the consumers for another format, and add its mode= to the Kafka URL"} + kFormatsPage};
+          std::string{"prepare the consumers for another format, and add its mode= to the Kafka URL"} +
+              kFormatsDocReference};
 }
 
 }  // namespace
@@ -106,17 +111,18 @@ ConnectorFormat survey_connector_format(std::string_view text, bool has_integer_
   std::map<std::string, Message> records;
   std::string unseen = "no record of the connector can be read in " + glob;
   try {
-    records = routed_records(url, glob);
+    records = latest_debezium_records(url, glob);
   } catch (const TransportError& error) {
     unseen.append(" (").append(error.what()).append(")");
   }
   format.has_records = !records.empty();
   add_header_findings(records, format.findings);
   if (url.option("mode") != nullptr) return format;
-  const RecordForm form = records.empty() ? kPlainForm : form_of(records.begin()->second, has_integer_key);
-  const Finding assumed{
-      Finding::Level::warning, "format", unseen + ", so StringConverter is assumed",
-      std::string{"compare the route with the connector's converters and route.topic.replacement"} + kFormatsPage};
+  const DebeziumRecordFormat form =
+      records.empty() ? kStringConverterFormat : detect_record_format(records.begin()->second, has_integer_key);
+  const Finding assumed{Finding::Level::warning, "format", unseen + ", so StringConverter is assumed",
+                        std::string{"compare the route with the connector's converters and route.topic.replacement"} +
+                            kFormatsDocReference};
   format.findings.insert(format.findings.begin(),
                          records.empty() ? assumed : format_finding(records, form, has_integer_key));
   if (!form.mode.empty()) url.query.emplace_back("mode", form.mode);

@@ -13,7 +13,7 @@ namespace waybill {
 namespace {
 
 // Makes 4xx answers retryable unless the URL says otherwise, since a receiver that refuses today may be fixed tomorrow.
-std::string with_refusals_retried(const std::string& text) {
+std::string with_4xx_retried(const std::string& text) {
   Url url = Url::parse(text);
   if (url.option("retry_on") != nullptr || url.option("reject_on") != nullptr) return text;
   url.query.emplace_back("retry_on", "4xx");
@@ -21,11 +21,11 @@ std::string with_refusals_retried(const std::string& text) {
 }
 
 std::string subscription_url(const Subscription& subscription) {
-  return subscription.is_webhook() ? with_refusals_retried(subscription.to) : subscription.to;
+  return subscription.is_webhook() ? with_4xx_retried(subscription.to) : subscription.to;
 }
 
 // Lingering makes record batches large, and adds no wait, because the producer flushes what it has handed over.
-std::string with_pipelining(const std::string& text) {
+std::string with_kafka_pipelining(const std::string& text) {
   Url url = Url::parse(text);
   if (url.option("pipeline") == nullptr) url.query.emplace_back("pipeline", "yes");
   if (url.option("librdkafka") == nullptr && url.option("librdkafka_file") == nullptr)
@@ -35,10 +35,10 @@ std::string with_pipelining(const std::string& text) {
 
 std::string url_by_rules(const std::string& url, const StoreRules& rules) {
   const bool is_web = url.starts_with("http:") || url.starts_with("https:");
-  if (is_web && rules.value("retry_on") == "4xx") return with_refusals_retried(url);
+  if (is_web && rules.value("retry_on") == "4xx") return with_4xx_retried(url);
   // This is no rule of its own, so that the stores whose preset an earlier release has set lose no events either.
-  if (url.starts_with("redis") && !rules.value("preset").empty()) return brokers::with_safe_confirmation(url);
-  return url.starts_with("kafka:") && rules.value("pipeline") == "yes" ? with_pipelining(url) : url;
+  if (url.starts_with("redis") && !rules.value("preset").empty()) return brokers::with_redis_replicas_all(url);
+  return url.starts_with("kafka:") && rules.value("pipeline") == "yes" ? with_kafka_pipelining(url) : url;
 }
 
 }  // namespace

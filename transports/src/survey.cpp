@@ -38,7 +38,8 @@ bool is_meant_as_option(std::string_view parameter, std::span<const OptionSpec> 
 }
 
 /// Works on the text, because the receiver's parameters must keep their escapes, and may be repeated.
-Url with_own_parameters(std::string_view text, std::span<const OptionSpec> specs, std::vector<Finding>& findings) {
+Url move_receiver_params_to_query(std::string_view text, std::span<const OptionSpec> specs,
+                                  std::vector<Finding>& findings) {
   std::string ours{detail::cut_word(text, '?')};
   std::string theirs;
   std::size_t count = 0;
@@ -63,7 +64,8 @@ Url with_own_parameters(std::string_view text, std::span<const OptionSpec> specs
   return url;
 }
 
-void complete_topic(const brokers::Broker& broker, bool has_topic, Url& url, std::vector<Finding>& findings) {
+void add_default_topic_if_missing(const brokers::Broker& broker, bool has_topic, Url& url,
+                                  std::vector<Finding>& findings) {
   const std::string placeholder = has_topic ? "{topic}" : "{event_type}";
   if (broker.topic_option.empty() && url.path.size() <= 1)
     url.path = "/" + placeholder;
@@ -135,10 +137,10 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
   register_trial_transports(registry, {});
   DestinationSurvey survey;
   const bool is_web = registry.knows("http") && (text.starts_with("http://") || text.starts_with("https://"));
-  Url url =
-      is_web ? with_own_parameters(text, registry.entries().at("http").options, survey.findings) : Url::parse(text);
+  Url url = is_web ? move_receiver_params_to_query(text, registry.entries().at("http").options, survey.findings)
+                   : Url::parse(text);
   const brokers::Broker* broker = brokers::find_broker(url.scheme);
-  if (broker != nullptr) complete_topic(*broker, has_topic, url, survey.findings);
+  if (broker != nullptr) add_default_topic_if_missing(*broker, has_topic, url, survey.findings);
   survey.url = url.to_string();
   transports::refuse_pasted_address(survey.url, registry);
   const std::string* exchange = broker != nullptr ? url.option(broker->topic_option) : nullptr;
@@ -153,7 +155,7 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
   (void)registry.open(survey.url, context);
   survey.findings.insert(survey.findings.begin(), probe_destination(url));
   if (survey.findings.front().level == Finding::Level::ok)
-    for (Finding& finding : durability_findings(brokers::with_safe_confirmation(survey.url)))
+    for (Finding& finding : durability_findings(brokers::with_redis_replicas_all(survey.url)))
       survey.findings.push_back(std::move(finding));
   return survey;
 }

@@ -1,5 +1,5 @@
 // The parts of backup and restore that all stores share: writing a file under a temporary name until it is complete
-// (DraftFile), and recording a restore so that `waybill doctor` can report it.
+// (AtomicFileWriter), and recording a restore so that `waybill doctor` can report it.
 
 #include "common/backups.hpp"
 
@@ -46,7 +46,8 @@ void sync_folder_of(const std::string& path) {
   ::close(folder);
 }
 
-DraftFile::DraftFile(const BackupFile& target) : target_(target.path), replaces_existing_(target.replace) {
+AtomicFileWriter::AtomicFileWriter(const BackupFile& target)
+    : target_(target.path), replaces_existing_(target.replace) {
   std::error_code ignored;
   if (std::filesystem::exists(target_, ignored)) {
     if (!std::filesystem::is_regular_file(target_, ignored))
@@ -59,15 +60,15 @@ DraftFile::DraftFile(const BackupFile& target) : target_(target.path), replaces_
   if (file_ < 0) throw_file_error("create", target_);
 }
 
-DraftFile::~DraftFile() {
+AtomicFileWriter::~AtomicFileWriter() {
   if (file_ < 0) return;
   ::close(file_);
   ::unlink(path_.c_str());
 }
 
-void DraftFile::write(std::string_view bytes) { write_all(file_, bytes, target_); }
+void AtomicFileWriter::write(std::string_view bytes) { write_all(file_, bytes, target_); }
 
-void DraftFile::publish() {
+void AtomicFileWriter::publish() {
   if (::fsync(file_) != 0) throw_file_error("write", target_);
   // Unlike rename(), link() fails if the target exists. On a file system without links, the best that can be done is to
   // check for the target just before renaming.
@@ -84,10 +85,10 @@ void DraftFile::publish() {
 std::uint64_t count_stored_events(Statements& statements, const std::optional<TableModel>& chosen) {
   const Driver& driver = statements.driver();
   std::int64_t count = 0;
-  std::set<std::string_view> tables(kTablesOfEvents.begin(), kTablesOfEvents.end());
+  std::set<std::string_view> tables(kEventTableNames.begin(), kEventTableNames.end());
   // The name is empty if the database has no such table.
   const std::string own =
-      tolerating({ErrorCode::schema}, [&] { return chosen ? tables_of(statements, *chosen).back() : ""; });
+      tolerating({ErrorCode::schema}, [&] { return chosen ? tables_of_mapping(statements, *chosen).back() : ""; });
   if (!own.empty()) tables.insert(own);
   for (const std::string_view table : tables)
     if (has_table(statements, table))
@@ -107,7 +108,7 @@ std::pair<std::string_view, std::string_view> split_time_and_text(std::string_vi
   return {note.substr(0, end), end == std::string_view::npos ? note : note.substr(end + 2)};
 }
 
-std::optional<std::string> recent_note(Statements& statements, std::string_view name, Timestamp now) {
+std::optional<std::string> recent_metadata_entry(Statements& statements, std::string_view name, Timestamp now) {
   try {
     std::string note = statements.note(name).value_or("");
     const std::optional<Timestamp> time = parse_time(split_time_and_text(note).first);
@@ -120,7 +121,7 @@ std::optional<std::string> recent_note(Statements& statements, std::string_view 
 
 // The finding is not a warning: the restore was intended, and nothing could be done to clear it.
 void add_restore_finding(Statements& statements, Timestamp now, std::vector<Finding>& findings) {
-  if (const auto note = recent_note(statements, notes::kRestored, now))
+  if (const auto note = recent_metadata_entry(statements, notes::kRestored, now))
     findings.push_back({Finding::Level::ok, "restored", *note, {}});
 }
 

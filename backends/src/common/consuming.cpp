@@ -15,7 +15,8 @@ bool inbox_holds(Statements& statements, std::string_view consumer, std::string_
 }  // namespace
 
 std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEvent> events,
-                                       std::span<const std::string> reasons, Timestamp now, const Table::Ask& ask) {
+                                       std::span<const std::string> reasons, Timestamp now,
+                                       const Table::ListEvents& ask) {
   const std::string owner = "consume";
   Batch batch{events};
   return store.write("append", [&] {
@@ -39,7 +40,7 @@ std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEven
   });
 }
 
-bool in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no) {
+bool is_in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no) {
   return store.guarded("inbox", [&] { return inbox_holds(store.rows(), consumer, event_no); });
 }
 

@@ -14,8 +14,8 @@ namespace waybill::backends {
 /// Appends and claims the events in one transaction. Returns the settlements that reject the newly inserted ones.
 [[nodiscard]] std::vector<Settlement> append_claimed(OpenStore& store, std::span<const NewEvent> events,
                                                      std::span<const std::string> reasons, Timestamp now,
-                                                     const Table::Ask& ask);
-[[nodiscard]] bool in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no);
+                                                     const Table::ListEvents& ask);
+[[nodiscard]] bool is_in_inbox(OpenStore& store, std::string_view consumer, std::string_view event_no);
 void add_to_inbox(OpenStore& store, std::string_view consumer, std::span<const std::string> numbers);
 
 }  // namespace waybill::backends

@@ -27,10 +27,10 @@ class Dialect {
   using Column = TableFacts::Column;
 
   struct Traits {
-    std::string_view now;             ///< The store's time, in a statement that begins with Statement::add_now().
-    std::string_view null_time;       ///< NULL in place of a time.
-    std::string_view integer_type;    ///< The type to which a 64-bit integer is cast.
-    std::string_view flawed_status;   ///< A status that an index finds, and that no committed delivery row has.
+    std::string_view now;            ///< The store's time, in a statement that begins with Statement::add_now().
+    std::string_view null_time_sql;  ///< NULL in place of a time.
+    std::string_view integer_type;   ///< The type to which a 64-bit integer is cast.
+    std::string_view invalid_row_status_sql;  ///< A status that an index finds, and that no committed delivery row has.
     std::string_view primary_index;   ///< The index that is the primary key; empty if `table_columns` gives that key.
     std::string_view trigger_advice;  ///< What to do when the trigger that copies rows is missing.
     std::chrono::seconds trigger_check_interval;  ///< How long a relay trusts that this trigger is still there.
@@ -57,20 +57,20 @@ class Dialect {
   /// Quotes the name of a user's table, which may include a schema where the database has them.
   [[nodiscard]] virtual std::string quoted_table(std::string_view name) const = 0;
   [[nodiscard]] std::string in_row(const Column& column) const {
-    return column.computed.empty() ? "t." + quoted(column.name) : column.computed;
+    return column.json_value_sql.empty() ? "t." + quoted(column.name) : column.json_value_sql;
   }
   /// Throws StorageError `schema` if the database can't have the model's delivery table under its name.
   virtual void check_delivery_table(const TableModel& model) const = 0;
   /// Returns a value of the column's type. `value` has no quotes in it, and is a number unless `is_text`.
   [[nodiscard]] virtual std::string literal(const Column& column, const std::string& value, bool is_text) const = 0;
   /// Returns a filter in which `t.NAME` finds the column in any letter case, as the names of a model do.
-  [[nodiscard]] virtual std::string filter_on(const TableFacts& facts, const std::string& filter) const = 0;
+  [[nodiscard]] virtual std::string normalized_filter_sql(const TableFacts& facts, const std::string& filter) const = 0;
   /// Returns the UTF-8 text that has these hexadecimal digits.
   [[nodiscard]] virtual std::string text_from_hex(const std::string& digits) const = 0;
 
   // Texts.
 
-  [[nodiscard]] virtual std::string joined(const std::string& a, const std::string& b) const = 0;
+  [[nodiscard]] virtual std::string concat_sql(const std::string& a, const std::string& b) const = 0;
   /// Converts a value of any type to text.
   [[nodiscard]] virtual std::string text_of(const std::string& value) const = 0;
   /// Returns two hexadecimal digits for each byte of a text's UTF-8, or NULL for NULL.
@@ -78,7 +78,7 @@ class Dialect {
   /// Makes a text fit to be joined and compared with waybill's own, whatever its character set and collation are.
   [[nodiscard]] virtual std::string as_comparable_text(const std::string& text) const = 0;
   /// Cuts a text to what the delivery table keeps of it.
-  [[nodiscard]] virtual std::string clipped(const std::string& text) const = 0;
+  [[nodiscard]] virtual std::string truncated_text_sql(const std::string& text) const = 0;
   /// Returns the text `front`, followed by a hash of each column. The result is stored, so it must never change.
   [[nodiscard]] virtual std::string fingerprint(const std::string& front,
                                                 const std::vector<const Column*>& columns) const = 0;
@@ -87,28 +87,28 @@ class Dialect {
 
   [[nodiscard]] virtual bool may_hold_bytes(const Column& column) const = 0;
   /// Returns whether its text may be too long for the delivery table, although `max_chars` does not say so.
-  [[nodiscard]] virtual bool may_exceed_kept_length(const Column& column) const = 0;
+  [[nodiscard]] virtual bool may_exceed_delivery_length(const Column& column) const = 0;
   /// Returns whether as_text() of the column can stand in an UPDATE.
   [[nodiscard]] virtual bool can_read_text_in_update(const Column& column) const = 0;
   /// Returns the condition that a column that may hold bytes is UTF-8 or NULL.
-  [[nodiscard]] virtual std::string is_utf8(const Column& column) const = 0;
+  [[nodiscard]] virtual std::string valid_utf8_condition(const Column& column) const = 0;
   /// Returns the condition that the value is a 32-bit integer, or nothing if the column's type guarantees it.
   [[nodiscard]] virtual std::string is_int32_condition(const Column& column) const = 0;
   /// Converts a value for which is_int32_condition() holds.
   [[nodiscard]] virtual std::string as_int(const Column& column) const = 0;
   /// Bytes are read as text_of_bytes() does, and those that are neither text nor a UUID are shown as `0x…`.
   [[nodiscard]] virtual std::string as_text(const Column& column) const = 0;
-  /// Returns the text `front`, a RawKind and the unchanged value (see raw_value.hpp).
+  /// Returns the text `front`, a RawValueTag and the unchanged value (see raw_value.hpp).
   [[nodiscard]] virtual std::string as_tagged_raw_value(const std::string& front, const Column& column) const = 0;
   /// Returns the characters of the string at the path, or another value's JSON with a number's digits as written. The
   /// result is NULL for `null`, and if the column is no JSON or has nothing there.
-  [[nodiscard]] virtual std::string text_at(const Column& column, const detail::JsonPath& path) const = 0;
+  [[nodiscard]] virtual std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const = 0;
   /// Returns the condition that the value is stored as a whole number, or nothing if the column's type rules that out.
   [[nodiscard]] virtual std::string stored_integer_condition(const Column& column) const = 0;
   /// Returns a part of a key in a form that finds the row again when it is bound as a parameter.
   [[nodiscard]] virtual std::string as_parameter(const Column& column) const = 0;
   /// Returns the condition that a part of a key identifies a row, or nothing if the database guarantees it.
-  [[nodiscard]] virtual std::string is_key(const Column& column, bool is_id) const = 0;
+  [[nodiscard]] virtual std::string valid_key_part_condition(const Column& column, bool is_id) const = 0;
   /// Throws as the constructor of ColumnTimes.
   [[nodiscard]] virtual std::unique_ptr<const ColumnTimes> times_of(Statements& statements, const TableModel& model,
                                                                     const TableFacts& facts) const = 0;
@@ -118,22 +118,22 @@ class Dialect {
   // Writing a column.
 
   /// Reduces a text of waybill's to the length and the characters that the column can hold.
-  [[nodiscard]] virtual std::string fitting(const Column& column, const std::string& value) const = 0;
+  [[nodiscard]] virtual std::string fit_text_to_column_sql(const Column& column, const std::string& value) const = 0;
   /// Caps a count at the largest value that the column can hold.
-  [[nodiscard]] virtual std::string bounded(const Column& column, const std::string& count) const = 0;
+  [[nodiscard]] virtual std::string capped_count_sql(const Column& column, const std::string& count) const = 0;
   /// Returns the placeholder for a text or a number that is inserted into the column.
   [[nodiscard]] virtual std::string placeholder(const Column& column) const = 0;
   /// Returns the end of an INSERT that skips a row whose unique column is taken, or nothing if that is an error.
-  [[nodiscard]] virtual std::string unless_taken(const Column& column) const = 0;
+  [[nodiscard]] virtual std::string skip_duplicate_clause(const Column& column) const = 0;
 
   // Finding rows.
 
   /// Returns what follows a table's alias to make the database use the index. The name is plain text, and may be empty.
-  [[nodiscard]] virtual std::string by_index(const std::string& name) const = 0;
+  [[nodiscard]] virtual std::string index_hint_clause(const std::string& name) const = 0;
   /// Keeps the database from using an index for a condition on the status, in a statement that walks the key.
-  [[nodiscard]] virtual std::string unindexed(const std::string& condition) const = 0;
+  [[nodiscard]] virtual std::string status_condition_no_index(const std::string& condition) const = 0;
   /// Does the same for any condition on a row that is looked up by its key.
-  [[nodiscard]] virtual std::string beside_key(const std::string& condition) const = 0;
+  [[nodiscard]] virtual std::string key_lookup_extra_condition(const std::string& condition) const = 0;
   /// Returns whether a filter on the event's `field` can compare the column as it is, so that its index serves.
   [[nodiscard]] virtual bool is_searchable(std::string_view field, const Column& column) const = 0;
   /// Returns what follows a value to compare it with the only parameter, which is any text or a result of
@@ -147,9 +147,9 @@ class Dialect {
   /// Returns a column's copy, with the type that `table_columns` will report. If the database refused a copied value,
   /// the application's INSERT would fail. So bytes and times keep their kind, and all else becomes a text of any
   /// length, except numbers with which waybill `calculates`.
-  [[nodiscard]] virtual Column copy_of(const Column& column, bool calculates) const = 0;
+  [[nodiscard]] virtual Column copy_column_for(const Column& column, bool calculates) const = 0;
   /// Returns a column of the copies as an index names it.
-  [[nodiscard]] virtual std::string indexed(const Column& copy) const = 0;
+  [[nodiscard]] virtual std::string index_column_sql(const Column& copy) const = 0;
   /// Converts a value of any type, to store it in `copy` or to find it there by an index.
   [[nodiscard]] virtual std::string as_copy_column_value(const std::string& value, const Column& copy) const = 0;
   /// Returns the condition that the row's `original` has the value that `copy` has in the table `c`. An index of the

@@ -12,12 +12,12 @@ enum class Priority { foreground, background };
 
 /// Increments `depth` for its lifetime, so that a store can tell nested work from outermost work. Only outermost work
 /// may replace a broken connection, because outer work still refers to the old one.
-class WorkLevel {
+class NestingDepthGuard {
  public:
-  explicit WorkLevel(int& depth) : depth_(++depth) {}
-  ~WorkLevel() { --depth_; }
-  WorkLevel(const WorkLevel&) = delete;
-  WorkLevel& operator=(const WorkLevel&) = delete;
+  explicit NestingDepthGuard(int& depth) : depth_(++depth) {}
+  ~NestingDepthGuard() { --depth_; }
+  NestingDepthGuard(const NestingDepthGuard&) = delete;
+  NestingDepthGuard& operator=(const NestingDepthGuard&) = delete;
 
  private:
   int& depth_;
@@ -39,7 +39,7 @@ class OpenStore {
   /// Resets the claim cursors, because events before them have become claimable.
   virtual void start_over() = 0;
   /// Returns the rows that claims pass over, which outlast a connection.
-  [[nodiscard]] PassedRows& passed_rows() noexcept { return passed_rows_; }
+  [[nodiscard]] RefusedRowState& refused_row_state() noexcept { return refused_row_state_; }
 
   /// Runs `work` outside of a transaction.
   template <class Work>
@@ -84,7 +84,7 @@ class OpenStore {
   virtual void run_read(const char* doing, const Task& task) = 0;
   virtual void run_write(const char* doing, const Task& task) = 0;
 
-  PassedRows passed_rows_;
+  RefusedRowState refused_row_state_;
 };
 
 }  // namespace waybill::backends

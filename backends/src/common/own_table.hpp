@@ -17,7 +17,7 @@ class OwnTable : public Table {
       : Table({.name = {},
                .archive = true,
                .bounded = true,
-               .other_writers = true,
+               .has_external_writers = true,
                .search_writes = false,
                .signed_ids = false}),
         statements_(statements) {}
@@ -27,15 +27,15 @@ class OwnTable : public Table {
   Statements& upkeep() final { return statements_; }
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final {
     ClaimResult result;
-    result.more = !is_allowed(statements_, request);
+    result.more = !is_claim_allowed(statements_, request);
     if (result.more) return result;
     result = scan();
-    set_repetitions_aside(*this, result);
+    remove_archived_duplicates(*this, result);
     if (!request.probe) positions_.move_after_last_position(result.events);  // A probe may not have written its row.
     return result;
   }
-  void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final {
-    positions_.lower(settlements, statuses);
+  void write_back_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final {
+    positions_.reset_unsent_claim_times(settlements, statuses);
   }
 
   std::optional<Event> find(std::string_view event_no) final {
@@ -46,13 +46,13 @@ class OwnTable : public Table {
   }
 
   std::vector<std::int64_t> to_change(EventFilter filter, Command /*command*/, std::size_t limit,
-                                      const Ask& ask) final {
+                                      const ListEvents& ask) final {
     return ids_of(ask(filter, Page{limit, false, std::nullopt, false}));
   }
 
  private:
   Statements& statements_;
-  RisingPositions positions_{statements_};
+  MonotonicClaimTimes positions_{statements_};
 };
 
 }  // namespace waybill::backends

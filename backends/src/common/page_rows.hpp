@@ -37,7 +37,7 @@ inline void cut_page(std::vector<Event>& events, const Page& page) {
 
 /// Reads one page from a statement. `before` orders the events, for statements that return several sorted runs.
 template <class Before>
-[[nodiscard]] std::vector<Event> page_among(Statement& statement, const Page& page, Before before) {
+[[nodiscard]] std::vector<Event> read_sorted_page(Statement& statement, const Page& page, Before before) {
   std::vector<Event> events;
   ByteBudget budget(page.max_bytes);
   const auto cut = [&] {

@@ -12,25 +12,25 @@ namespace waybill::backends {
 /// Records that the store has been replayed, which turns the adjustment on. Until then, claims keep the clock's times.
 void mark_replayed(OpenStore& store);
 /// Returns the position of the last event that was archived or purged.
-[[nodiscard]] Position last_gone(Statements& statements);
+[[nodiscard]] Position last_removed_position(Statements& statements);
 /// Returns the time of the last position, even of an archived or purged event, or nullopt if never replayed.
 [[nodiscard]] std::optional<Timestamp> last_position_time(Statements& statements);
 
 /// Adjusts the claims of one connection. It queries the store at the first claim, and then only while the clock is
 /// behind. Its methods run in the caller's transaction, and change only rows that this has already changed.
-class RisingPositions {
+class MonotonicClaimTimes {
  public:
-  explicit RisingPositions(Statements& statements) : statements_(statements) {}
+  explicit MonotonicClaimTimes(Statements& statements) : statements_(statements) {}
 
   /// Moves the claim time of these events after the last position, if it is not there already.
   void move_after_last_position(std::vector<Event>& claimed);
   /// Undoes move_after_last_position() for events that were not delivered, so that their wait does not seem to begin in
   /// the future.
-  void lower(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
+  void reset_unsent_claim_times(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses);
 
  private:
   Statements& statements_;
-  std::optional<Timestamp> last_{};
+  std::optional<Timestamp> last_claim_time_{};
   bool was_last_claim_moved_{false};  ///< The last claim got a later time than the clock's.
 };
 

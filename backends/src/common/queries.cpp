@@ -67,7 +67,7 @@ bool count_in_slices(Table& table, const Use& use) {
 }  // namespace
 
 // The archive is searched last, so that an event that is being moved there is not missed.
-std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers) {
+std::vector<Event> find_by_event_numbers(Table& table, std::span<const std::string> numbers) {
   Statements& statements = table.rows();
   std::vector<Event> events;
   for (const bool archived : {false, true})
@@ -97,16 +97,17 @@ std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
   return events;
 }
 
-std::vector<Event> completed_sample(Table& table, std::vector<Event> front, std::size_t limit, Timestamp now) {
+std::vector<Event> extend_backlog_sample(Table& table, std::vector<Event> front, std::size_t limit, Timestamp now) {
   const auto waits = [&](const Event& event) { return event.publish_status != Status::pending || is_due(event, now); };
   const auto waiting = static_cast<std::size_t>(std::count_if(front.begin(), front.end(), waits));
-  if (waiting == limit || (front.size() < limit && !table.traits().late_ids)) return front;
+  if (waiting == limit || (front.size() < limit && !table.traits().assigns_ids_on_discovery)) return front;
   Statements& view = table.view(View::unfinished);
   std::vector<Event> more = rows_of(sample_query(view, "sample_waiting").add(now, limit), read_event);
   const std::vector<std::int64_t> known = ids_of(front);
   std::erase_if(more, [&](const Event& event) { return std::count(known.begin(), known.end(), event.id) != 0; });
   std::sort(more.begin(), more.end(), [&](const Event& a, const Event& b) {
-    return table.traits().late_ids && (a.id == 0 || b.id == 0) ? a.id != 0 : is_id_before(table, a.id, b.id);
+    return table.traits().assigns_ids_on_discovery && (a.id == 0 || b.id == 0) ? a.id != 0
+                                                                               : is_id_before(table, a.id, b.id);
   });
   more.resize(std::min(more.size(), limit - waiting));
   std::move(more.begin(), more.end(), std::back_inserter(front));
@@ -121,7 +122,8 @@ std::vector<ChannelBacklog> count_by_channel(Table& table) {
 
 std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id) {
   if (!id) return std::nullopt;
-  if (*id == 0 && table.traits().late_ids) return first_time(table.view(View::unfinished).named("adopted_oldest"));
+  if (*id == 0 && table.traits().assigns_ids_on_discovery)
+    return first_time(table.view(View::unfinished).named("adopted_oldest"));
   Statement& query = table.view(View::unfinished).named("create_time_of");
   return first_time(table.add_key(query, *id));
 }
@@ -210,7 +212,7 @@ PublishedPage read_published(Statements& statements, const PublishedRequest& req
     part = count < part ? 0 : std::min(left, budget.room_for(last_bytes));
   }
   page.more = left == 0 || budget.spent();
-  page.complete = last_gone(statements) <= request.after;
+  page.complete = last_removed_position(statements) <= request.after;
   return page;
 }
 

@@ -6,7 +6,7 @@
 
 namespace waybill::backends {
 
-[[nodiscard]] std::vector<Event> find_numbers(Table& table, std::span<const std::string> numbers);
+[[nodiscard]] std::vector<Event> find_by_event_numbers(Table& table, std::span<const std::string> numbers);
 [[nodiscard]] std::vector<Attempt> attempts_of(Table& table, std::int64_t event_id);
 [[nodiscard]] std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit);
 /// Implements IEventQueries::sample_backlog() for a table that has the usual indexes.
@@ -14,8 +14,8 @@ namespace waybill::backends {
 /// Implements sample_backlog() for a table without those indexes. `front` holds the first `limit` events by id, which
 /// may all be scheduled for later. The result adds the waiting events after them, and last the rows that have no id
 /// yet, with the id 0.
-[[nodiscard]] std::vector<Event> completed_sample(Table& table, std::vector<Event> front, std::size_t limit,
-                                                  Timestamp now);
+[[nodiscard]] std::vector<Event> extend_backlog_sample(Table& table, std::vector<Event> front, std::size_t limit,
+                                                       Timestamp now);
 [[nodiscard]] std::vector<ChannelBacklog> count_by_channel(Table& table);
 /// Returns the create_time of an unfinished event.
 [[nodiscard]] std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id);

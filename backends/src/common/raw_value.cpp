@@ -18,27 +18,28 @@ namespace {
 
 /// Returns nullopt for a text that only begins with the mark, as a row of waybill's own table on SQLite could.
 std::optional<RawValue> parse_raw(std::string_view text) {
-  if (!text.starts_with(kRawMark)) return std::nullopt;
+  if (!text.starts_with(kRawValuePrefix)) return std::nullopt;
   RawValue raw;
   std::string header_name;
-  for (text.remove_prefix(kRawMark.size()); !text.empty();) {
+  for (text.remove_prefix(kRawValuePrefix.size()); !text.empty();) {
     const char letter = text.front();
     text.remove_prefix(1);
     const auto is = [&](auto one) { return letter == static_cast<char>(one); };
-    raw.is_binary = is(RawKind::bytes) || is(RawKind::hex_bytes);
-    if (is(RawKind::text) || raw.is_binary) raw.value = is(RawKind::hex_bytes) ? bytes_of_hex(text) : std::string(text);
-    if (raw.value || is(RawKind::null)) return raw;
+    raw.is_binary = is(RawValueTag::bytes) || is(RawValueTag::hex_bytes);
+    if (is(RawValueTag::text) || raw.is_binary)
+      raw.value = is(RawValueTag::hex_bytes) ? bytes_of_hex(text) : std::string(text);
+    if (raw.value || is(RawValueTag::null)) return raw;
     const std::size_t end = text.find(',');
     std::optional<std::string> item = bytes_of_hex(text.substr(0, end));
     if (!item || end == std::string_view::npos) break;
     text.remove_prefix(end + 1);
-    if (is(RawItem::path))
+    if (is(RawItemTag::path))
       raw.path = detail::parse_json_path(*item);
-    else if (is(RawItem::content_type))
+    else if (is(RawItemTag::content_type))
       raw.content_type = std::move(*item);
-    else if (is(RawItem::header_name))
+    else if (is(RawItemTag::header_name))
       header_name = std::move(*item);
-    else if (is(RawItem::header_value))
+    else if (is(RawItemTag::header_value))
       raw.headers.emplace_back(header_name, std::move(*item));
   }
   return std::nullopt;
@@ -52,7 +53,7 @@ bool is_raw_text(const RawValue& raw, std::string_view value) {
 }
 
 /// Returns the object with these members in place of its own of the same names. Other JSON counts as an empty object.
-std::string with_members(const std::optional<std::string>& object, const NamedTexts& members) {
+std::string json_with_members(const std::optional<std::string>& object, const NameValuePairs& members) {
   std::string json;
   const auto add = [&](std::string_view name, std::string_view value) {
     json.append(json.empty() ? "{" : ",").append(json_string(name)).append(":").append(value);
@@ -120,7 +121,7 @@ std::optional<std::string> headers_of(RawValue raw) {
   // A binary body has its type within the payload.
   if (is_json_type(raw.content_type) && raw.content_type != "application/json")
     raw.headers.emplace_back("datacontenttype", raw.content_type);
-  return raw.headers.empty() ? own : with_members(own, raw.headers);
+  return raw.headers.empty() ? own : json_with_members(own, raw.headers);
 }
 
 std::string payload_of_selected(std::string_view selected) {

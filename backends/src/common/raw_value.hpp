@@ -3,8 +3,8 @@
 //
 // The values leave the database unchanged and are converted here, because the databases' own JSON functions round
 // numbers, sort members and disagree on what valid JSON is. To carry the mapping's settings along, the SELECT builds
-// one string: kRawMark, then any number of items, then the column's value. An item is a RawItem letter, hexadecimal
-// digits and a comma. The column's value is a RawKind letter and all that follows it.
+// one string: kRawValuePrefix, then any number of items, then the column's value. An item is a RawItemTag letter,
+// hexadecimal digits and a comma. The column's value is a RawValueTag letter and all that follows it.
 
 #include <optional>
 #include <string>
@@ -17,26 +17,26 @@
 namespace waybill::backends {
 
 /// No JSON begins like this.
-inline constexpr std::string_view kRawMark = "waybill raw,";
+inline constexpr std::string_view kRawValuePrefix = "waybill raw,";
 
 /// The letters of the items.
-enum class RawItem : char { path = 'p', content_type = 't', header_name = 'n', header_value = 'v' };
+enum class RawItemTag : char { path = 'p', content_type = 't', header_name = 'n', header_value = 'v' };
 /// The letters of the column's value, which Dialect::as_tagged_raw_value() writes.
-enum class RawKind : char { null = 'z', text = 's', bytes = 'b', hex_bytes = 'x' };
+enum class RawValueTag : char { null = 'z', text = 's', bytes = 'b', hex_bytes = 'x' };
 
 /// Returns the letter as an SQL literal.
 template <class Letter>
-[[nodiscard]] std::string letter_sql(Letter letter) {
+[[nodiscard]] std::string tag_sql_literal(Letter letter) {
   return {'\'', static_cast<char>(letter), '\''};
 }
 
-using NamedTexts = std::vector<std::pair<std::string, std::string>>;
+using NameValuePairs = std::vector<std::pair<std::string, std::string>>;
 
 /// A column's value, with what the model says about it.
 struct RawValue {
   std::optional<detail::JsonPath> path{};
   std::string content_type{};
-  NamedTexts headers{};
+  NameValuePairs headers{};
   std::optional<std::string> value{};
   bool is_binary{false};
 };
@@ -44,7 +44,7 @@ struct RawValue {
 [[nodiscard]] std::string payload_of(RawValue raw);
 [[nodiscard]] std::optional<std::string> headers_of(RawValue raw);
 
-/// Return the event's field for what a statement has selected. A value without kRawMark is returned as it is.
+/// Return the event's field for what a statement has selected. A value without kRawValuePrefix is returned as it is.
 [[nodiscard]] std::string payload_of_selected(std::string_view selected);
 [[nodiscard]] std::optional<std::string> headers_of_selected(std::optional<std::string> selected);
 

@@ -65,7 +65,7 @@ class SqlRepository final : public IEventRepository,
   }
   ClaimResult claim(const ClaimRequest& request) override {
     require_sensible(request);
-    stored_ages_.before_claim("claim");
+    age_corrector_.before_claim("claim");
     saved_cursor_.before_claim(request);
     ClaimResult result = refused_rows_.claim(request);
     saved_cursor_.after_claim(result);
@@ -73,13 +73,13 @@ class SqlRepository final : public IEventRepository,
   }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
     require_sensible(settlements);
-    if (!settlements.empty()) stored_ages_.before_settling("settle", settlements);
+    if (!settlements.empty()) age_corrector_.before_settling("settle", settlements);
     return refused_rows_.settle(settlements);
   }
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
     require_sensible(settlements);
     require_sensible(request);
-    stored_ages_.before_settling("exchange", settlements);
+    age_corrector_.before_settling("exchange", settlements);
     saved_cursor_.before_claim(request);
     ExchangeResult result = refused_rows_.exchange(settlements, request);
     saved_cursor_.after_claim(result.claimed);
@@ -107,7 +107,8 @@ class SqlRepository final : public IEventRepository,
     });
   }
   std::vector<Event> find_all(std::span<const std::string> numbers) override {
-    return store_.read("find", [&] { return with_corrected_time_units(find_numbers(store_.table(), numbers)); });
+    return store_.read("find",
+                       [&] { return with_corrected_time_units(find_by_event_numbers(store_.table(), numbers)); });
   }
   std::vector<Event> query(const EventFilter& filter, const Page& page) override {
     return store_.read("list", [&] { return with_corrected_time_units(list_events(store_, filter, page)); });
@@ -117,13 +118,14 @@ class SqlRepository final : public IEventRepository,
   }
   Stats stats(const StatsRequest& request) override {
     const auto count = [&] { return with_removed_event_counts(store_.table(), count_events(store_, request)); };
-    return with_true_oldest(store_.read("stats", count), request, *this, true_time());
+    return with_true_oldest(store_.read("stats", count), request, *this, corrected_create_time());
   }
   std::vector<DailyCount> daily_stats(const DailyStatsRequest& request) override {
     return store_.read("daily stats", [&] { return daily_counts(store_, request); });
   }
   Backlog backlog() override {
-    return with_true_oldest(store_.read("backlog", [&] { return count_backlog(store_); }), *this, true_time());
+    return with_true_oldest(store_.read("backlog", [&] { return count_backlog(store_); }), *this,
+                            corrected_create_time());
   }
   std::vector<ChannelBacklog> backlog_by_channel() override {
     return store_.read("backlog", [&] { return count_by_channel(store_.table()); });
@@ -133,8 +135,8 @@ class SqlRepository final : public IEventRepository,
       Statements& all = store_.table().view(View::all);
       return counts_of(store_.table(), all.named(counts_by_indexes(store_) ? "count_by_indexes" : "count_in_one_pass"));
     });
-    counts.stats = with_true_oldest(counts.stats, {}, *this, true_time());
-    counts.backlog = with_true_oldest(counts.backlog, *this, true_time());
+    counts.stats = with_true_oldest(counts.stats, {}, *this, corrected_create_time());
+    counts.backlog = with_true_oldest(counts.backlog, *this, corrected_create_time());
     return counts;
   }
   std::vector<Event> sample_backlog(std::size_t limit) override {
@@ -147,8 +149,9 @@ class SqlRepository final : public IEventRepository,
     if (events) return *std::move(events);
     const std::vector<Event> front = IEventRepository::sample_backlog(limit);
     const Timestamp time = this->now();
-    return store_.read("backlog",
-                       [&] { return with_corrected_time_units(completed_sample(store_.table(), front, limit, time)); });
+    return store_.read("backlog", [&] {
+      return with_corrected_time_units(extend_backlog_sample(store_.table(), front, limit, time));
+    });
   }
   std::vector<AttemptOfEvent> recent_attempts(std::size_t limit) override {
     return store_.read("attempts", [&] { return recent_attempts_of(store_.table(), limit); });
@@ -198,7 +201,7 @@ class SqlRepository final : public IEventRepository,
   }
   std::size_t cancel(const EventFilter& filter, std::string_view reason, std::size_t limit) override {
     write_recorded(*this);  // An event that is delivered must not be cancelled.
-    stored_ages_.before_cancel();
+    age_corrector_.before_cancel();
     return change(narrowed(filter, transition(Command::cancel).from), Change::cancel, {reason}, limit);
   }
   std::size_t make_due(const EventFilter& filter, std::size_t limit) override {
@@ -238,7 +241,8 @@ class SqlRepository final : public IEventRepository,
     rollup_has_more_ = result.more;
     if (is_throttled && !result.more) {
       const Timestamp time = now();
-      rollup_throttle_.begin(time, rows_of_each_rollup(notes::kCountBlocks.read(*this), time), std::chrono::hours{1});
+      rollup_throttle_.begin(time, rows_reread_per_rollup(notes::kCountBlocks.read(*this), time),
+                             std::chrono::hours{1});
     }
     return result;
   }
@@ -249,9 +253,9 @@ class SqlRepository final : public IEventRepository,
 #endif
   IWriteOnceTable* write_once_table() override { return store_.options().table ? nullptr : &write_once_table_; }
   std::size_t count_due(Removal removal, Timestamp before, std::size_t most) override {
-    if (maintenance_priority_ == Priority::background && most == 1 && !stored_ages_.has_undated())
-      return due_rows_.has_any(removal, before) ? 1 : 0;
-    return stored_ages_.count_due(removal, before, most);
+    if (maintenance_priority_ == Priority::background && most == 1 && !age_corrector_.has_undated())
+      return removable_rows_.has_any(removal, before) ? 1 : 0;
+    return age_corrector_.count_due(removal, before, most);
   }
   void work_in_background() override { maintenance_priority_ = Priority::background; }
   std::size_t return_space(std::size_t pages) override { return return_unused(store_, pages); }
@@ -288,9 +292,9 @@ class SqlRepository final : public IEventRepository,
       return nullptr;
   }
   std::size_t sample_overdue(Removal removal, Timestamp before, std::size_t rows) override {
-    return stored_ages_.has_undated() ? 0 : DueRows(store_, *this).sample(removal, before, rows);
+    return age_corrector_.has_undated() ? 0 : RemovableRowFinder(store_, *this).sample(removal, before, rows);
   }
-  bool has_undated() override { return stored_ages_.has_undated(); }
+  bool has_undated() override { return age_corrector_.has_undated(); }
   std::vector<Finding> writer_findings() override {
     std::vector<Finding> findings = store_.guarded("doctor", [&] { return store_.table().writer_findings(); });
     try {
@@ -311,7 +315,7 @@ class SqlRepository final : public IEventRepository,
     static_cast<void>(settle(append_claimed(store_, events, reasons, now(), ask)));
   }
   bool is_consumed(std::string_view consumer, std::string_view event_no) override {
-    return in_inbox(store_, consumer, event_no);
+    return is_in_inbox(store_, consumer, event_no);
   }
   void mark_consumed(std::string_view consumer, std::span<const std::string> numbers) override {
     add_to_inbox(store_, consumer, numbers);
@@ -338,8 +342,8 @@ class SqlRepository final : public IEventRepository,
     times_->put_in_units(events);
     return events;
   }
-  TrueTime true_time() {
-    return [this](std::optional<Timestamp> created) { return zone_watch_.true_time(created); };
+  CreateTimeCorrector corrected_create_time() {
+    return [this](std::optional<Timestamp> created) { return zone_watch_.corrected_create_time(created); };
   }
 
   std::vector<AppendResult> append_batch(Batch batch) {
@@ -347,11 +351,12 @@ class SqlRepository final : public IEventRepository,
     return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
-  std::size_t remove(Removal removal, Timestamp before, std::size_t limit, const DueRows::Remove& some) {
+  std::size_t remove(Removal removal, Timestamp before, std::size_t limit, const RemovableRowFinder::Remove& some) {
     if (limit == 0) return 0;
-    stored_ages_.start_ages();
-    return maintenance_priority_ == Priority::background ? due_rows_.step(removal, before, limit, some)
-                                                         : some({}, limit);
+    age_corrector_.start_ages();
+    return maintenance_priority_ == Priority::background
+               ? removable_rows_.remove_next_batch(removal, before, limit, some)
+               : some({}, limit);
   }
 
   std::size_t change(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
@@ -374,7 +379,7 @@ class SqlRepository final : public IEventRepository,
     std::vector<Event> events(const EventFilter& filter, const Page& page) override {
       std::vector<Event> events = list_events(store_, filter, page);
       times_.put_in_units(events);
-      return with_repetitions_withdrawn(store_.table(), std::move(events));
+      return with_duplicates_cancelled(store_.table(), std::move(events));
     }
 
    private:
@@ -385,8 +390,8 @@ class SqlRepository final : public IEventRepository,
   /// Supplies the parts of write-once delivery that depend on the database.
   class StoreWriteOnceTable final : public SqlWriteOnceTable, public detail::IDeferredIndex {
    public:
-    StoreWriteOnceTable(Store& store, StoredAges& ages, RefusedRows& refused)
-        : SqlWriteOnceTable(store), store_(store), stored_ages_(ages), refused_rows_(refused) {}
+    StoreWriteOnceTable(Store& store, EventAgeCorrector& ages, RefusedRows& refused)
+        : SqlWriteOnceTable(store), store_(store), age_corrector_(ages), refused_rows_(refused) {}
     bool is_deferred() override {
       if constexpr (requires { is_order_index_deferred(store_); }) return is_order_index_deferred(store_);
       return false;
@@ -398,18 +403,18 @@ class SqlRepository final : public IEventRepository,
     std::vector<SettleStatus> complete(std::span<const Completion> events, bool purge) override {
       if (events.empty()) return {};
       const Settlement success{{events.front().id, 0, {}}, Command::succeed, std::nullopt, {}};
-      stored_ages_.before_settling("settle", {&success, 1});
+      age_corrector_.before_settling("settle", {&success, 1});
       return refused_rows_.complete(
           events, [&](std::span<const Completion> part) { return complete_events(store_, part, purge); });
     }
 
    private:
     Store& store_;
-    StoredAges& stored_ages_;
+    EventAgeCorrector& age_corrector_;
     RefusedRows& refused_rows_;
   };
 
-  RefusedRows::Writes writes() {
+  RefusedRows::WriteOperations writes() {
     return {.claim = [this](const ClaimRequest& request) { return claim_events(store_, request); },
             .exchange = [this](std::span<const Settlement> settlements,
                                const ClaimRequest& request) { return exchange_events(store_, settlements, request); },
@@ -418,19 +423,19 @@ class SqlRepository final : public IEventRepository,
 
   Store store_;
   std::unique_ptr<StoreTimes> times_;
-  bool may_have_local_times_{!times_->counts_only() &&
-                             !store_.guarded("time zone", [this] { return times_->is_zone_told(); })};
+  bool may_have_local_times_{!times_->has_only_epoch_times() &&
+                             !store_.guarded("time zone", [this] { return times_->is_zone_configured(); })};
 #ifndef WAYBILL_WITHOUT_SUBSCRIPTIONS
   StoreSubscriptionTables subscription_tables_{store_, *times_};
 #endif
   std::unique_ptr<WaitRows> waits_{waits_of(store_)};
   ClockWatch clock_watch_{store_.options().clock.get(), store_.options().log};
   ZoneWatch zone_watch_{store_, *this, *times_, store_.options().clock.get(), store_.options().log};
-  StoredAges stored_ages_{store_, *this};
+  EventAgeCorrector age_corrector_{store_, *this};
   RefusedRows refused_rows_{store_, store_.options().table.has_value(), store_.options().log, writes()};
-  StoreWriteOnceTable write_once_table_{store_, stored_ages_, refused_rows_};
+  StoreWriteOnceTable write_once_table_{store_, age_corrector_, refused_rows_};
   SavedCursor saved_cursor_{store_, [this]() -> NewEventCursor& { return store_.scanner().cursor(); }};
-  DueRows due_rows_{store_, *this};
+  RemovableRowFinder removable_rows_{store_, *this};
   RereadThrottle rollup_throttle_;
   Priority maintenance_priority_{Priority::foreground};
   bool rollup_has_more_{false};  ///< The last rollup left work, so the next continues it without another audit.

@@ -26,7 +26,7 @@ class Statement {
   /// Accepts texts, times, integers, enumerations, nullptr, and optionals of these.
   template <class... Values>
   Statement& add(const Values&... values) {
-    (add_one(values), ...);
+    (bind_value(values), ...);
     return *this;
   }
   /// Adds an event's id, which some databases store unsigned.
@@ -84,15 +84,15 @@ class Statement {
   friend class Statements;
 
   template <class Value>
-  void add_one(const Value& value) {
+  void bind_value(const Value& value) {
     if constexpr (std::is_integral_v<Value> || std::is_enum_v<Value>)
       put(static_cast<std::int64_t>(value));
     else
       put(value);
   }
   template <class Value>
-  void add_one(const std::optional<Value>& value) {
-    value ? add_one(*value) : put(nullptr);
+  void bind_value(const std::optional<Value>& value) {
+    value ? bind_value(*value) : put(nullptr);
   }
 
   virtual void put(std::nullptr_t) = 0;

@@ -16,7 +16,7 @@ std::string repeated(std::string_view item, std::size_t count) {
 }
 
 /// A run of at least this many consecutive ids is worth a statement of its own.
-constexpr std::size_t kShortestRange = 64;
+constexpr std::size_t kMinIdsPerRange = 64;
 
 /// Ids are signed in some tables and unsigned in others, so a run ends where either kind wraps around.
 std::size_t count_consecutive_ids(std::span<const std::int64_t> ids) {
@@ -31,11 +31,11 @@ std::vector<IdPart> id_parts(std::span<const std::int64_t> ids) {
   std::vector<IdPart> parts;
   for (; !ids.empty(); ids = ids.subspan(parts.back().ids.size())) {
     std::size_t count = count_consecutive_ids(ids);
-    const bool is_range = count >= kShortestRange;
-    while (!is_range && count < std::min(ids.size(), kMostPlaces)) {
+    const bool is_range = count >= kMinIdsPerRange;
+    while (!is_range && count < std::min(ids.size(), kMaxListPlaceholders)) {
       const std::size_t next = count_consecutive_ids(ids.subspan(count));
-      if (next >= kShortestRange) break;
-      count = std::min(count + next, kMostPlaces);
+      if (next >= kMinIdsPerRange) break;
+      count = std::min(count + next, kMaxListPlaceholders);
     }
     parts.push_back({ids.first(count), is_range});
   }

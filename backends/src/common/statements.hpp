@@ -33,9 +33,9 @@ struct Driver {
   bool list_places;                                   ///< A list is a {list} of placeholders, not one value.
   bool (*id_before)(std::int64_t a, std::int64_t b);  ///< Compares ids in the order of the tables.
   bool (*has_table)(Statements& statements, std::string_view name);
-  std::string (*kept_name)(std::string name);      ///< Fits the name of a note or a counter into its column.
-  std::shared_ptr<const TimeZone> writers_zone{};  ///< The store's time_zone option, or nullptr.
-  std::shared_ptr<const TimeZone> own_zone{};      ///< The zone of waybill's event tables; nullptr means UTC.
+  std::string (*kept_name)(std::string name);           ///< Fits the name of a note or a counter into its column.
+  std::shared_ptr<const TimeZone> writers_zone{};       ///< The store's time_zone option, or nullptr.
+  std::shared_ptr<const TimeZone> event_tables_zone{};  ///< The zone of waybill's event tables; nullptr means UTC.
   /// Replaces `prepare` for those tables when they are not in UTC. Its statements still take and return UTC.
   std::function<std::unique_ptr<Statement>(std::string sql)> prepare_in_zone{};
   /// A lower schema version means that a process is still creating the tables, or has died doing so. That happens only
@@ -62,13 +62,13 @@ auto tolerating(std::initializer_list<ErrorCode> codes, Work work) -> decltype(w
 }
 
 /// The most placeholders in one list. Longer lists are split.
-inline constexpr std::size_t kMostPlaces = 512;
+inline constexpr std::size_t kMaxListPlaceholders = 512;
 
-/// Calls `run(part)` for the items, kMostPlaces at a time.
+/// Calls `run(part)` for the items, kMaxListPlaceholders at a time.
 template <class Items, class Run>
 void in_parts(const Items& items, Run run) {
   for (std::span rest(items); !rest.empty();) {
-    const auto part = rest.first(std::min(rest.size(), kMostPlaces));
+    const auto part = rest.first(std::min(rest.size(), kMaxListPlaceholders));
     run(part);
     rest = rest.subspan(part.size());
   }
@@ -138,7 +138,7 @@ class Statements {
   /// Runs the statement for all ids, a part at a time, and returns the number of rows that it changed. `first` are its
   /// parameters before the {list}.
   template <class... Values>
-  std::size_t run_for(std::string_view text, std::span<const std::int64_t> ids, const Values&... first) {
+  std::size_t run_for_ids(std::string_view text, std::span<const std::int64_t> ids, const Values&... first) {
     std::size_t changed = 0;
     in_parts(ids, [&](auto part) { changed += get_list(text, part.size()).add(first...).add_list(part).run(); });
     return changed;

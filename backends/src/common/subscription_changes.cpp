@@ -72,7 +72,7 @@ void note_changed(Table& table, std::span<const std::int64_t> ids) {
 void erase_marks(Statements& statements, std::span<const std::int64_t> ids) {
   if (ids.empty()) return;
   const std::string& name = statements.texts().scope;
-  if_subscribed(statements, name, [&] { statements.run_for(statements.text("marks_erase"), ids, name); });
+  if_subscribed(statements, name, [&] { statements.run_for_ids(statements.text("marks_erase"), ids, name); });
 }
 
 }  // namespace waybill::backends

@@ -55,14 +55,14 @@ auto read_rows_with_ids(Statements& statements, std::string_view name, const Key
 }
 
 template <class Row>
-std::vector<Row> in_order(const Statements& statements, std::vector<Row> rows) {
+std::vector<Row> sorted_by_event_id(const Statements& statements, std::vector<Row> rows) {
   const auto is_before = statements.driver().id_before;
   std::sort(rows.begin(), rows.end(), [&](const Row& a, const Row& b) { return is_before(a.event, b.event); });
   return rows;
 }
 
 /// Returns the subscription and the time of each row that has one.
-SubscriptionRows::BySubscription<Timestamp> times_of(Statement& query) {
+SubscriptionRows::BySubscription<Timestamp> read_subscription_times(Statement& query) {
   SubscriptionRows::BySubscription<Timestamp> times;
   for (const Query row(query); row->next();)
     if (!row->is_null(1)) times.emplace_back(row->integer(0), timestamp_in_column(*row, 1));
@@ -75,14 +75,14 @@ std::int64_t read_id(const Statement& row) { return row.integer(0); }
 /// and earlier releases ignore them. require_valid() ensures that no real table has a quote in its name.
 std::string history_table(SubscriptionRows::Id subscription) { return "'" + std::to_string(subscription); }
 
-constexpr std::string_view kOwnId = "biz_outbox_event.id";
+constexpr std::string_view kOutboxIdColumn = "biz_outbox_event.id";
 
 // render_sql() can't be used, as `event_id` may hold an adopted table's placeholders. `table` has no quote.
 std::string not_needed_by_subscriptions_sql(Statements& statements, const std::string& table,
                                             std::string_view event_id) {
   if (!has_subscriptions(statements, table)) return {};
   // The statements about a user's table leave out the rows that are marked as deleted.
-  const char* deleted = event_id == kOwnId ? "biz_outbox_event.deleted" : "0";
+  const char* deleted = event_id == kOutboxIdColumn ? "biz_outbox_event.deleted" : "0";
   const bool has_index = !statements.driver().text("has_queue_index").empty() &&
                          statements.integer(statements.text("has_queue_index")) != 0;
   std::string condition(statements.text("unowed"));
@@ -109,16 +109,16 @@ Statement& bind_walk_parameters(Statement& statement, const SubscriptionRows::Wa
 
 bool has_signed_ids(const Statements& statements) { return statements.driver().id_before(-1, 0); }
 
-std::string unowed(Table& table, std::string_view event_id) {
+std::string not_needed_condition(Table& table, std::string_view event_id) {
   return not_needed_by_subscriptions_sql(table.rows(), table.traits().name, event_id);
 }
 
-std::string unowed(Statements& statements) {
-  return not_needed_by_subscriptions_sql(statements, statements.texts().scope, kOwnId);
+std::string not_needed_condition(Statements& statements) {
+  return not_needed_by_subscriptions_sql(statements, statements.texts().scope, kOutboxIdColumn);
 }
 
 std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids) {
-  const std::string condition = ids.empty() ? std::string{} : unowed(table);
+  const std::string condition = ids.empty() ? std::string{} : not_needed_condition(table);
   if (condition.empty()) return ids;
   lock_subscriptions(table);
   std::vector<std::int64_t> free;
@@ -132,7 +132,8 @@ std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> i
   return free;
 }
 
-Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition, const char* table) {
+Statement& get_unless_still_needed(Statements& statements, std::string_view text, const std::string& condition,
+                                   const char* table) {
   return statements.get(
       text, table, {{"unowed", condition.empty() ? "" : " AND " + condition}, {"table", table == nullptr ? "" : table}},
       condition.empty() ? 0 : 1);
@@ -155,7 +156,8 @@ SubscriptionRows::Id SqlSubscriptionTables::queue_number_of(Id subscription) {
 bool SqlSubscriptionTables::has_fixed_create_time() { return backends::has_fixed_create_time(open_store_.table()); }
 
 bool SqlSubscriptionTables::discover(bool waits) {
-  if (open_store_.guarded("subscriptions", [&] { return open_store_.table().traits().other_writers; })) return false;
+  if (open_store_.guarded("subscriptions", [&] { return open_store_.table().traits().has_external_writers; }))
+    return false;
   return open_store_.write("subscriptions", [&] { return open_store_.table().discover(waits); });
 }
 
@@ -213,7 +215,7 @@ void SqlSubscriptionTables::set_state(Id subscription, const std::string& state,
 void SqlSubscriptionTables::erase(Id subscription) { named("subscription_erase").add(subscription).run(); }
 
 std::vector<std::pair<SubscriptionRows::Id, Timestamp>> SqlSubscriptionTables::next_times() {
-  BySubscription<Timestamp> times = times_of(named("subscription_next_times"));
+  BySubscription<Timestamp> times = read_subscription_times(named("subscription_next_times"));
   std::erase_if(times, [](const auto& one) { return one.second == Held::kNever; });
   return times;
 }
@@ -240,7 +242,7 @@ void SqlSubscriptionTables::put_marks(std::span<const Mark> marks) {
 }
 
 void SqlSubscriptionTables::erase_marks(IdList events) {
-  open_store_.rows().run_for(open_store_.rows().text("marks_erase"), events, event_table());
+  open_store_.rows().run_for_ids(open_store_.rows().text("marks_erase"), events, event_table());
 }
 
 std::vector<SubscriptionRows::Queued> SqlSubscriptionTables::queued(Id subscription, const Walk& walk) {
@@ -265,7 +267,7 @@ void SqlSubscriptionTables::enqueue(Id subscription, IdList events, Timestamp no
 }
 
 void SqlSubscriptionTables::dequeue(Id subscription, IdList events) {
-  open_store_.rows().run_for(open_store_.rows().text("queue_erase"), events, queue_number_of(subscription));
+  open_store_.rows().run_for_ids(open_store_.rows().text("queue_erase"), events, queue_number_of(subscription));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held(Id subscription, const Walk& walk) {
@@ -278,7 +280,8 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_among(Id subscri
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_before(Id subscription, Timestamp time,
                                                                        std::size_t limit) {
-  return in_order(open_store_.rows(), rows_of(named("held_before").add(subscription, micros(time), limit), read_held));
+  return sorted_by_event_id(open_store_.rows(),
+                            rows_of(named("held_before").add(subscription, micros(time), limit), read_held));
 }
 
 std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_by_time(Id subscription, Timestamp until,
@@ -294,7 +297,7 @@ std::vector<SubscriptionRows::Held> SqlSubscriptionTables::held_of(Id subscripti
   if (dead == DeadHead::skip) return rows;
   for (const Query row(named("held_of").add(subscription, aggregate, 1, limit)); row->next();)
     rows.push_back(read_held(*row));
-  rows = in_order(open_store_.rows(), std::move(rows));
+  rows = sorted_by_event_id(open_store_.rows(), std::move(rows));
   rows.resize(std::min(rows.size(), limit));
   return rows;
 }
@@ -312,7 +315,7 @@ void SqlSubscriptionTables::put_held(Id subscription, std::span<const Held> rows
 }
 
 void SqlSubscriptionTables::erase_held(Id subscription, IdList events) {
-  open_store_.rows().run_for(open_store_.rows().text("held_erase"), events, subscription);
+  open_store_.rows().run_for_ids(open_store_.rows().text("held_erase"), events, subscription);
 }
 
 void SqlSubscriptionTables::free_held(Id subscription, Timestamp now) {
@@ -336,7 +339,7 @@ void SqlSubscriptionTables::put_history_pages(Id subscription, std::span<const H
 }
 
 void SqlSubscriptionTables::erase_history_pages(Id subscription, IdList numbers) {
-  open_store_.rows().run_for(open_store_.rows().text("marks_erase"), numbers, history_table(subscription));
+  open_store_.rows().run_for_ids(open_store_.rows().text("marks_erase"), numbers, history_table(subscription));
 }
 
 auto SqlSubscriptionTables::states(IdList subscriptions) -> BySubscription<std::string> {
@@ -367,7 +370,7 @@ auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) ->
   if (!is_on_server()) return SubscriptionRows::fronts(limits);
   Statements& statements = open_store_.rows();
   std::vector<Front> found(limits.size());
-  query_each(
+  query_for_each_item(
       statements, "queue_front", limits.size(),
       [&](Statement& query, std::size_t at, bool is_padding) {
         query.add(limits[at].first, is_padding ? 0 : limits[at].second);
@@ -378,10 +381,11 @@ auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) ->
   std::map<Id, Timestamp> dues;
   in_parts(limits, [&](auto part) {
     Statement& query = statements.named_list("held_first_dues", part.size());
-    for (const auto& due : times_of(query.add_list(part, [](const auto& one) { return one.first; }))) dues.insert(due);
+    for (const auto& due : read_subscription_times(query.add_list(part, [](const auto& one) { return one.first; })))
+      dues.insert(due);
   });
   for (std::size_t at = 0; at < limits.size(); ++at) {
-    found[at].queued = in_order(statements, std::move(found[at].queued));  // A UNION promises no order.
+    found[at].queued = sorted_by_event_id(statements, std::move(found[at].queued));  // A UNION promises no order.
     if (const auto due = dues.find(limits[at].first); due != dues.end()) found[at].first_due = due->second;
   }
   return found;
@@ -424,7 +428,7 @@ auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
 }
 
 auto SqlSubscriptionTables::oldest_times() -> BySubscription<Timestamp> {
-  return times_of(named("subscription_oldest_times"));
+  return read_subscription_times(named("subscription_oldest_times"));
 }
 
 auto SqlSubscriptionTables::history_pages_between(IdList subscriptions, Id first, Id last)

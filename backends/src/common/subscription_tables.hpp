@@ -11,9 +11,9 @@ namespace waybill::backends {
 
 /// Returns an SQL condition that is true if no subscription needs the event. It is empty if the table has no
 /// subscriptions.
-[[nodiscard]] std::string unowed(Table& table, std::string_view event_id = "biz_outbox_event.id");
+[[nodiscard]] std::string not_needed_condition(Table& table, std::string_view event_id = "biz_outbox_event.id");
 /// Returns the same for Table::upkeep(), or for biz_outbox_event on any connection.
-[[nodiscard]] std::string unowed(Statements& statements);
+[[nodiscard]] std::string not_needed_condition(Statements& statements);
 /// Keeps others from changing what the table's subscriptions need, until the transaction ends.
 void lock_subscriptions(Table& table);
 /// Checks again which of these events no subscription needs, and returns them. A replay may have queued an event since
@@ -21,8 +21,8 @@ void lock_subscriptions(Table& table);
 /// keeps replays out until that ends.
 [[nodiscard]] std::vector<std::int64_t> still_unowed(Table& table, std::vector<std::int64_t> ids);
 /// Like Statements::get(), for a query whose WHERE ends in {unowed}. `table` must be a constant.
-[[nodiscard]] Statement& unless_owed(Statements& statements, std::string_view text, const std::string& condition,
-                                     const char* table = nullptr);
+[[nodiscard]] Statement& get_unless_still_needed(Statements& statements, std::string_view text,
+                                                 const std::string& condition, const char* table = nullptr);
 
 /// Calls Subscriptions::forget_history() after the last batch of a purge, and ignores its errors.
 void purge_history(IEventRepository& store, Timestamp before);
@@ -35,7 +35,7 @@ Statement& bind_walk_parameters(Statement& statement, const ISubscriptionTables:
 /// item, is_padding)` binds the parameters of one, and must make the query find nothing if it only pads the statement.
 /// `read(row, item)` gets each row, whose own columns begin at 1.
 template <class Add, class Read>
-void query_each(Statements& statements, std::string_view name, std::size_t count, Add add, Read read) {
+void query_for_each_item(Statements& statements, std::string_view name, std::size_t count, Add add, Read read) {
   const std::size_t at_once = statements.driver().list_places ? 64 : 1;
   for (std::size_t first = 0; first < count; first += at_once) {
     const std::size_t items = std::min(count - first, at_once);

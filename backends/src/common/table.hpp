@@ -11,8 +11,8 @@
 namespace waybill::backends {
 
 /// Selects the rows that a query sees. The `listed` views have only rows with an id. `one` and `archived` take an event
-/// number as their parameter, and `keyed` takes a key.
-enum class View { all, unfinished, listed, listed_unfinished, one, archived, keyed };
+/// number as their parameter, and `by_row_key` takes a key.
+enum class View { all, unfinished, listed, listed_unfinished, one, archived, by_row_key };
 
 struct KeyBounds;
 struct WrongTimes;
@@ -32,17 +32,17 @@ struct Batch {
 class Table {
  public:
   struct Traits {
-    std::string name;      ///< The scope of its notes and attempts. It is empty for biz_outbox_event.
-    bool archive;          ///< The table has an archive and daily counts.
-    bool bounded;          ///< The store's size limits apply, and finished events may be purged to make room.
-    bool other_writers;    ///< Other programs write to rows() with plain SQL.
-    bool search_writes;    ///< to_change() needs a write transaction.
-    bool signed_ids;       ///< The ids of view() are compared as signed numbers, whatever the dialect does.
-    bool late_ids{false};  ///< An event has the id 0 until a relay has seen it.
+    std::string name;           ///< The scope of its notes and attempts. It is empty for biz_outbox_event.
+    bool archive;               ///< The table has an archive and daily counts.
+    bool bounded;               ///< The store's size limits apply, and finished events may be purged to make room.
+    bool has_external_writers;  ///< Other programs write to rows() with plain SQL.
+    bool search_writes;         ///< to_change() needs a write transaction.
+    bool signed_ids;            ///< The ids of view() are compared as signed numbers, whatever the dialect does.
+    bool assigns_ids_on_discovery{false};  ///< An event has the id 0 until a relay has seen it.
   };
   enum class Use { archive, daily_counts, replay };
   using Scan = std::function<ClaimResult()>;
-  using Ask = std::function<std::vector<Event>(const EventFilter&, const Page&)>;
+  using ListEvents = std::function<std::vector<Event>(const EventFilter&, const Page&)>;
 
   explicit Table(Traits traits) : traits_(std::move(traits)) {}
   virtual ~Table() = default;
@@ -72,7 +72,7 @@ class Table {
   [[nodiscard]] virtual ClaimResult claim(const ClaimRequest& request, const Scan& scan) = 0;
   /// Returns the ids of the events that an operator's command is to change. `ask` lists events.
   [[nodiscard]] virtual std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit,
-                                                            const Ask& ask) = 0;
+                                                            const ListEvents& ask) = 0;
   /// Returns the findings for `doctor` that are specific to this kind of table.
   [[nodiscard]] virtual std::vector<Finding> findings() = 0;
 
@@ -88,19 +88,20 @@ class Table {
   // The rest matters only for a table whose events are not stored in rows() alone.
 
   /// The table that the application writes, if it is none of Waybill's two.
-  struct Existing {
+  struct ApplicationTable {
     std::string name;
     std::string column;  ///< The column of the status, or without a status any column.
     bool is_copied;      ///< It has no status, so upkeep() is on copies of its rows.
   };
-  [[nodiscard]] virtual std::optional<Existing> existing() const { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<ApplicationTable> existing() const { return std::nullopt; }
   /// Is called once when a store is opened for writing. Throws StorageError `schema`.
   virtual void check_at_start(const LogSink& /*log*/) {}
   /// Returns whether a claim also writes to rows outside of rows().
-  [[nodiscard]] virtual bool shows_claims() const { return false; }
+  [[nodiscard]] virtual bool writes_back_claims() const { return false; }
   /// Copies the state of these events from rows() to the user's table.
   virtual void show(std::span<const std::int64_t> /*ids*/) {}
-  virtual void show_settled(std::span<const Settlement> /*settlements*/, std::span<const SettleStatus> /*statuses*/) {}
+  virtual void write_back_settled(std::span<const Settlement> /*settlements*/,
+                                  std::span<const SettleStatus> /*statuses*/) {}
   virtual void rolled_back() noexcept {}
   /// Reports that another connection has committed since the last claim. Stores that can't tell never call it.
   virtual void note_commit() noexcept {}
@@ -114,7 +115,7 @@ class Table {
   virtual bool discover(bool /*waits*/) { return false; }
   /// Where subscriptions know events by the table's own keys, returns the first few thousand unfinished rows without a
   /// mark. Otherwise returns nullopt, and rows() has all events that subscriptions can know.
-  [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> unmarked_rows() { return std::nullopt; }
+  [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> ids_without_fan_out_record() { return std::nullopt; }
   /// Purges finished events from a table without an archive, and returns their number.
   virtual std::size_t remove_finished(const KeyBounds& /*keys*/, Timestamp /*before*/, std::size_t /*limit*/) {
     return 0;
@@ -125,10 +126,12 @@ class Table {
     return 0;
   }
   /// Returns the number of values in a KeyBound, or 0 if the key allows no bounds.
-  [[nodiscard]] virtual std::size_t bound_columns() const { return 1; }
+  [[nodiscard]] virtual std::size_t range_key_column_count() const { return 1; }
   /// Returns a query for the first `limit` keys within `keys`, each with the time at which its row finished. Returns
   /// nullptr for a table with an archive, for which the caller uses the standard query.
-  [[nodiscard]] virtual Statement* finish_times(const KeyBounds& /*keys*/, std::size_t /*limit*/) { return nullptr; }
+  [[nodiscard]] virtual Statement* finish_times_query(const KeyBounds& /*keys*/, std::size_t /*limit*/) {
+    return nullptr;
+  }
   /// Implements WrongTimesLog::Redate for a table without an archive, and returns how many rows it changed. It only
   /// changes times that Waybill writes.
   virtual std::size_t redate(const WrongTimes& /*wrong*/, Timestamp /*time*/, std::size_t /*most*/) { return 0; }

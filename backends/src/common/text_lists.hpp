@@ -20,7 +20,7 @@ namespace waybill::backends {
   return parts;
 }
 
-[[nodiscard]] inline std::vector<std::string> words_of(std::string_view list) { return split_at(list, ", "); }
+[[nodiscard]] inline std::vector<std::string> split_comma_list(std::string_view list) { return split_at(list, ", "); }
 
 [[nodiscard]] inline std::string list_of(const std::vector<std::string>& names, const char* separator = ", ") {
   std::string text;

@@ -18,7 +18,7 @@ struct PendingRow {
 };
 
 /// Reads a PendingRow from the columns that begin at `first`. `event` is scratch space that saves allocations.
-PendingRow pending_row(const Table& table, const Statement& row, int first, Event& event) {
+PendingRow read_pending_row(const Table& table, const Statement& row, int first, Event& event) {
   event.event_no = row.text(first + 2);
   event.aggregate_id = row.text(first + 3);
   event.event_type = row.text(first + 4);
@@ -28,8 +28,8 @@ PendingRow pending_row(const Table& table, const Statement& row, int first, Even
 }
 
 /// Returns the pending events after `place` that have its due time, or with `later` those of all later times.
-std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::PendingPlace& place, bool later,
-                                     std::size_t limit) {
+std::vector<PendingRow> read_pending_rows_after(Table& table, const ISubscriptionTables::PendingPlace& place,
+                                                bool later, std::size_t limit) {
   constexpr std::array<std::string_view, 4> kDue{"IS NULL", "= ?", "IS NOT NULL", "> ?"};
   const std::size_t form = (later ? 2U : 0U) + (place.due ? 1U : 0U);
   Statements& statements = table.rows();
@@ -39,7 +39,7 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
   if (place.due) query.add(*place.due);
   Event event;
   return rows_of(bind_walk_parameters(query, {limit, later ? std::nullopt : place.after}, has_signed_ids(statements)),
-                 [&](const Statement& row) { return pending_row(table, row, 0, event); });
+                 [&](const Statement& row) { return read_pending_row(table, row, 0, event); });
 }
 
 /// Finds the unoffered events that precede given events of one aggregate, which must be offered first to keep the
@@ -51,13 +51,13 @@ std::vector<PendingRow> pending_from(Table& table, const ISubscriptionTables::Pe
 class PredecessorScan {
  public:
   /// The events must come latest first.
-  void add(const Event& event) { starts_.push_back(&event); }
-  [[nodiscard]] bool is_over() const noexcept { return starts_.empty(); }
+  void add(const Event& event) { start_events_.push_back(&event); }
+  [[nodiscard]] bool is_finished() const noexcept { return start_events_.empty(); }
 
   void bind(Table& table, Statement& query, bool is_padding) const {
-    const Event& start = *starts_.front();
+    const Event& start = *start_events_.front();
     query.add(table.traits().name, start.aggregate_type, start.aggregate_id);
-    bind_walk_parameters(query, {is_padding ? 0 : page_size_, after_.value_or(start.id), true},
+    bind_walk_parameters(query, {is_padding ? 0 : page_size_, last_read_id_.value_or(start.id), true},
                          has_signed_ids(table.rows()));
   }
   void read(const PendingRow& row) { page_.push_back(row); }
@@ -69,29 +69,30 @@ class PredecessorScan {
     std::sort(rows.begin(), rows.end(), [&](const auto& a, const auto& b) { return is_before(b.id, a.id); });
     auto row = rows.begin();
     for (; row != rows.end() && !row->is_offered; ++row) {
-      after_ = unoffered_.emplace_back(row->id);
-      if (unoffered_.size() > most) unoffered_.pop_front();
+      last_read_id_ = unoffered_ids_.emplace_back(row->id);
+      if (unoffered_ids_.size() > most) unoffered_ids_.pop_front();
     }
     if (row == rows.end() && rows.size() == page_size_) {
       page_size_ = std::min(8 * page_size_, kLargestPage);
       return;
     }
-    found.insert(found.end(), unoffered_.begin(), unoffered_.end());
-    unoffered_.clear();
-    after_.reset();
-    page_size_ = kFirstPage;
-    starts_.erase(starts_.begin());
-    std::erase_if(starts_, [&](const Event* start) { return row == rows.end() || !is_before(start->id, row->id); });
+    found.insert(found.end(), unoffered_ids_.begin(), unoffered_ids_.end());
+    unoffered_ids_.clear();
+    last_read_id_.reset();
+    page_size_ = kFirstPageRows;
+    start_events_.erase(start_events_.begin());
+    std::erase_if(start_events_,
+                  [&](const Event* start) { return row == rows.end() || !is_before(start->id, row->id); });
   }
 
  private:
-  static constexpr std::size_t kFirstPage = 2;
+  static constexpr std::size_t kFirstPageRows = 2;
 
-  std::vector<const Event*> starts_;
-  std::optional<std::int64_t> after_;
-  std::size_t page_size_{kFirstPage};
+  std::vector<const Event*> start_events_;
+  std::optional<std::int64_t> last_read_id_;
+  std::size_t page_size_{kFirstPageRows};
   std::vector<PendingRow> page_;
-  std::list<std::int64_t> unoffered_;
+  std::list<std::int64_t> unoffered_ids_;
 };
 
 }  // namespace
@@ -99,10 +100,10 @@ class PredecessorScan {
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<PendingPlace>& place, std::size_t limit) {
   Table& table = open_store_.table();
   // The unmarked rows may not be in rows() yet. But only rows() reveals a row that reuses an id and its mark.
-  Ids ids = place ? Ids{} : table.unmarked_rows().value_or(Ids{});
+  Ids ids = place ? Ids{} : table.ids_without_fan_out_record().value_or(Ids{});
   const PendingPlace from = std::exchange(place, std::nullopt).value_or(PendingPlace{});
   for (const bool later : {false, true}) {
-    const std::vector<PendingRow> rows = pending_from(table, from, later, limit);
+    const std::vector<PendingRow> rows = read_pending_rows_after(table, from, later, limit);
     for (const PendingRow& row : rows)
       if (!row.is_offered) ids.push_back(row.id);
     if (rows.size() < limit) continue;
@@ -115,7 +116,7 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<Pendin
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<const Event* const> events,
                                                                    std::size_t limit) {
   Table& table = open_store_.table();
-  if (std::optional<Ids> unmarked = table.unmarked_rows()) return std::move(*unmarked);
+  if (std::optional<Ids> unmarked = table.ids_without_fan_out_record()) return std::move(*unmarked);
   // A dialect that has this query creates the index when order is first needed.
   if (!table.rows().driver().text("order_index").empty()) named("order_index").run();
   std::vector<const Event*> latest_first(events.begin(), events.end());
@@ -129,11 +130,11 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<con
   Ids found;
   // All walks take each step together, so that many aggregates share a round trip.
   for (Event scratch; !walks.empty();
-       std::erase_if(walks, [](const PredecessorScan* walk) { return walk->is_over(); })) {
-    query_each(
+       std::erase_if(walks, [](const PredecessorScan* walk) { return walk->is_finished(); })) {
+    query_for_each_item(
         table.rows(), "pending_marks_before", walks.size(),
         [&](Statement& query, std::size_t at, bool is_padding) { walks[at]->bind(table, query, is_padding); },
-        [&](const Statement& row, std::size_t at) { walks[at]->read(pending_row(table, row, 1, scratch)); });
+        [&](const Statement& row, std::size_t at) { walks[at]->read(read_pending_row(table, row, 1, scratch)); });
     for (PredecessorScan* walk : walks) walk->process_page(table.rows().driver().id_before, limit, found);
   }
   return found;

@@ -9,7 +9,7 @@
 
 namespace waybill::logs {
 
-[[noreturn]] inline void refuse_message(const std::string& what) {
+[[noreturn]] inline void throw_corrupt_log_message(const std::string& what) {
   throw StorageError(ErrorCode::corrupt, "the log can't be read: " + what);
 }
 
@@ -22,7 +22,7 @@ class ByteReader {
   [[nodiscard]] std::string_view rest() const noexcept { return rest_; }
 
   std::string_view bytes(std::uint64_t count) {
-    if (count > rest_.size()) refuse_message("a message ends too early");
+    if (count > rest_.size()) throw_corrupt_log_message("a message ends too early");
     const std::string_view part = rest_.substr(0, static_cast<std::size_t>(count));
     rest_.remove_prefix(part.size());
     return part;

@@ -21,11 +21,11 @@ namespace {
 /// A row's create_time may precede its commit by this much, because of a slow transaction or a writer's late clock.
 constexpr Duration kMaxCreateToCommit = std::chrono::minutes{10};
 /// review_tables() runs a query for each table, so the pause between two reviews grows with the number of tables.
-constexpr Duration kReviewEvery = std::chrono::seconds{5};
+constexpr Duration kMinTableReviewInterval = std::chrono::seconds{5};
 constexpr Duration kReviewPausePerTable = std::chrono::milliseconds{500};
 
 /// Returns the key as a number if it is a single whole number, and otherwise nullopt.
-std::optional<std::uint64_t> number_in(std::string_view key_as_words) {
+std::optional<std::uint64_t> integer_key_of(std::string_view key_as_words) {
   return detail::parse_number<std::uint64_t>(key_as_words.substr(1));
 }
 
@@ -70,7 +70,7 @@ void LogReader::forget_table(const std::string& name) {
   for (auto* facts : {&position_.members, &position_.unverified, &position_.suspended, &position_.deferred})
     facts->erase(name);
   position_.unread.erase(name);
-  position_.first_rows.erase(name);
+  position_.first_row_by_table.erase(name);
   tables_.set_suspended(position_.suspended);
 }
 
@@ -93,7 +93,7 @@ void LogReader::apply_table_options() {
     } else if (tables_.is_listed_in("own_tables", name)) {
       position_.suspended.erase(name);
       if (has_unknown_parent) continue;  // Its rows are deferred, and will be read from the log again.
-      position_.unverified[name] = kNamedInUrl;
+      position_.unverified[name] = kNeedsNoVerification;
       position_.unread.insert(name);
     }
   }
@@ -115,7 +115,7 @@ void LogReader::mark_unverified(const std::string& name) {
 // log, the new ones must be verified by the rows that they hold.
 void LogReader::verify_unseen_tables() {
   if (position_.members.empty()) return;
-  for (const std::string& name : tables_.matching()) {
+  for (const std::string& name : tables_.matching_table_names()) {
     if (position_.suspended.contains(name)) continue;
     if (!position_.members.contains(name)) mark_unverified(name);
     if (position_.unverified.contains(name)) (void)verify_or_suspend(name);
@@ -141,7 +141,7 @@ bool LogReader::verify_or_suspend(const std::string& name, const std::optional<R
 // A table that the account may not read yet passes for now, and is verified again before its rows are sent.
 SuspensionReason LogReader::find_suspension_reason(const std::string& name, const std::optional<RowSample>& logged) {
   const auto unverified = position_.unverified.find(name);
-  if (unverified == position_.unverified.end() || unverified->second == kNamedInUrl ||
+  if (unverified == position_.unverified.end() || unverified->second == kNeedsNoVerification ||
       tables_.is_listed_in("own_tables", name))
     return SuspensionReason::none;
   LogTable* table = nullptr;
@@ -149,7 +149,7 @@ SuspensionReason LogReader::find_suspension_reason(const std::string& name, cons
     table = &tables_.at(name);
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema && error.code() != ErrorCode::denied) throw;
-    return error.code() == ErrorCode::schema ? SuspensionReason::unfit : SuspensionReason::none;
+    return error.code() == ErrorCode::schema ? SuspensionReason::mapping_mismatch : SuspensionReason::none;
   }
   // If the table has been dropped, `table` describes another table of the pattern, whose first row says nothing here.
   const std::optional<RowSample> first = tables_.has(name) ? first_row(*table) : std::nullopt;
@@ -164,7 +164,7 @@ SuspensionReason LogReader::find_suspension_reason(const std::string& name, cons
 }
 
 bool LogReader::is_row_in_other_followed_table(const RowSample& sample, const std::string& name) {
-  return std::ranges::any_of(tables_.matching(), [&](const std::string& other) {
+  return std::ranges::any_of(tables_.matching_table_names(), [&](const std::string& other) {
     // An unverified table does not count as the original, because it may itself be the copy of this table.
     const bool is_member =
         other.empty() || (position_.members.contains(other) && !position_.unverified.contains(other));
@@ -181,9 +181,10 @@ std::optional<RowSample> LogReader::first_row_of(const std::string& name) {
 // A member's entry is CONTENT:KEY of its current first row, followed by a comma and the same for its previous first
 // row. The previous one is needed if the entry is updated after rows were moved out, but before their new table is
 // verified.
-void LogReader::note_first_row(const std::string& name, const RowSample& row) {
-  std::string& record = position_.first_rows[name];
-  const std::string now = std::to_string(row.content) + ':' + std::to_string(number_in(row.key).value_or(UINT64_MAX));
+void LogReader::record_first_row(const std::string& name, const RowSample& row) {
+  std::string& record = position_.first_row_by_table[name];
+  const std::string now =
+      std::to_string(row.content) + ':' + std::to_string(integer_key_of(row.key).value_or(UINT64_MAX));
   if (std::string_view rest = record; detail::cut_word(rest, ',') != now)
     record = record.empty() ? now : now + ',' + record.substr(0, record.find(','));
 }
@@ -193,8 +194,8 @@ void LogReader::note_first_row(const std::string& name, const RowSample& row) {
 // between that row and the member's current first row. A move of any other rows can be recognised only by their
 // create_time.
 bool LogReader::was_row_moved_from_member(const RowSample& sample, const std::string& name) {
-  const std::optional<std::uint64_t> key = number_in(sample.key);
-  for (const auto& [member, record] : position_.first_rows) {
+  const std::optional<std::uint64_t> key = integer_key_of(sample.key);
+  for (const auto& [member, record] : position_.first_row_by_table) {
     if (member == name) continue;
     std::uint64_t lowest = UINT64_MAX;
     for (std::string_view rest = record; !rest.empty();) {
@@ -202,7 +203,8 @@ bool LogReader::was_row_moved_from_member(const RowSample& sample, const std::st
       lowest = std::min(lowest, detail::parse_number<std::uint64_t>(detail::cut_word(rest, ',')).value_or(UINT64_MAX));
     }
     if (!key || *key <= lowest || !tables_.has(member)) continue;
-    if (const std::optional<RowSample> first = first_row_of(member); first && key < number_in(first->key)) return true;
+    if (const std::optional<RowSample> first = first_row_of(member); first && key < integer_key_of(first->key))
+      return true;
   }
   return false;
 }
@@ -212,9 +214,9 @@ bool LogReader::was_row_moved_from_member(const RowSample& sample, const std::st
 // rows.
 void LogReader::review_tables(bool is_behind) {
   if ((tables_.pattern().empty() && position_.suspended.empty()) || steady_time() < next_table_review_at_) return;
-  const std::vector<std::string> present = tables_.matching();
+  const std::vector<std::string> present = tables_.matching_table_names();
   next_table_review_at_ =
-      steady_time() + std::max(kReviewEvery, kReviewPausePerTable * static_cast<int>(present.size()));
+      steady_time() + std::max(kMinTableReviewInterval, kReviewPausePerTable * static_cast<int>(present.size()));
   const auto is_there = [&](const std::string& name) { return std::ranges::binary_search(present, name); };
   suspension_message_.clear();
   for (const auto& [name, unused] : std::map(position_.suspended)) {
@@ -223,18 +225,18 @@ void LogReader::review_tables(bool is_behind) {
       if (!is_behind) forget_table(name);  // Otherwise the log may still have rows of it.
     } else if (is_of_pattern && tables_.is_listed_in("new_rows_of", name)) {
       forget_table(name);
-      position_.unverified[name] = kNamedInUrl;
+      position_.unverified[name] = kNeedsNoVerification;
       record_floor(name);
     } else {
       report_suspension(name);
     }
   }
   const auto is_gone = [&](const auto& one) { return !is_there(one.first); };
-  std::erase_if(position_.first_rows, is_gone);
+  std::erase_if(position_.first_row_by_table, is_gone);
   if (!is_behind) std::erase_if(position_.unverified, is_gone);
   for (const std::string& name : present) {
     if (!position_.members.contains(name) || position_.unverified.contains(name)) continue;
-    if (const std::optional<RowSample> first = first_row_of(name)) note_first_row(name, *first);
+    if (const std::optional<RowSample> first = first_row_of(name)) record_first_row(name, *first);
   }
 }
 

@@ -15,7 +15,7 @@ namespace logs {
 namespace {
 
 /// PostgreSQL allows 63 characters, and a second slot has the name with a suffix.
-constexpr std::size_t kLongestSlot = 56;
+constexpr std::size_t kMaxSlotNameLength = 56;
 constexpr std::string_view kSlotCharacters = "abcdefghijklmnopqrstuvwxyz0123456789_";
 
 constexpr std::array<OptionSpec, 11> kLogOptions{{
@@ -61,7 +61,7 @@ TableModel own_table_model() {
   return model;
 }
 
-std::optional<Duration> read_age(const std::string& text) {
+std::optional<Duration> parse_delete_after(const std::string& text) {
   const std::optional<Duration> age = parse_duration(text);
   if (!age && text != "never") throw ConfigError("delete_after: '" + text + "' is no duration; write 0s, 7d or never");
   return age;
@@ -80,9 +80,9 @@ std::string default_slot(const Url& url, const TableModel& model, const std::str
                                                    : model.table);
   std::string slot = detail::folded(whole);
   const auto is_foreign = [](char c) { return kSlotCharacters.find(c) == std::string_view::npos; };
-  if (slot.size() <= kLongestSlot && std::none_of(slot.begin(), slot.end(), is_foreign)) return slot;
+  if (slot.size() <= kMaxSlotNameLength && std::none_of(slot.begin(), slot.end(), is_foreign)) return slot;
   std::replace_if(slot.begin(), slot.end(), is_foreign, '_');
-  return slot.substr(0, kLongestSlot - 9) + "_" + detail::hex_digits(detail::fnv1a(whole)).substr(8);
+  return slot.substr(0, kMaxSlotNameLength - 9) + "_" + detail::hex_digits(detail::fnv1a(whole)).substr(8);
 }
 
 }  // namespace
@@ -107,7 +107,7 @@ LogOptions read_log_options(const std::string& kind, const Url& url, const OpenC
   options.database = database_in(url);
   options.slot = given.given("slot") ? given.text("slot") : default_slot(url, options.model, given.text("tables"));
   const std::string& slot = options.slot;
-  if (slot.empty() || slot.size() > kLongestSlot || slot.find_first_not_of(kSlotCharacters) != std::string::npos)
+  if (slot.empty() || slot.size() > kMaxSlotNameLength || slot.find_first_not_of(kSlotCharacters) != std::string::npos)
     throw ConfigError("slot: '" + slot + "' can't be a slot's name; it has 1 to 56 lower-case letters, digits and '_'");
   const std::string* publication = url.option("publication");
   options.publication = publication != nullptr ? *publication : slot;
@@ -116,7 +116,7 @@ LogOptions read_log_options(const std::string& kind, const Url& url, const OpenC
                       .in_flight = static_cast<std::size_t>(given.integer("in_flight")),
                       .buffer = static_cast<std::size_t>(given.bytes("buffer")),
                       .timeout = given.duration("timeout"),
-                      .delete_after = read_age(given.text("delete_after")),
+                      .delete_after = parse_delete_after(given.text("delete_after")),
                       .fixed_fields = fixed_fields(options.model)};
   return options;
 }

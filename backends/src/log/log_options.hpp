@@ -31,8 +31,8 @@ struct LogOptions {
 
 /// Returns the registry's entry for a `Log`, which is made of its LogOptions and the OpenContext.
 template <class Log>
-[[nodiscard]] FactoryRegistry<IChangeLog>::Entry log_entry(const std::string& scheme,
-                                                           std::span<const OptionSpec> store) {
+[[nodiscard]] FactoryRegistry<IChangeLog>::Entry log_registry_entry(const std::string& scheme,
+                                                                    std::span<const OptionSpec> store) {
   static const auto& specs = *new auto(log_option_specs(Log::kOwnOptions, store));
   const auto open = [store](const Url& url, const OpenContext& context) {
     return std::make_unique<Log>(read_log_options(Log::kKind, url, context, specs, store), context);

@@ -14,70 +14,75 @@ template <class Position, class Visit>
 void for_each_line(Position& position, Visit visit) {
   visit("server", position.server), visit("at", position.at), visit("transaction", position.transaction);
   visit("rows", position.rows), visit("generation", position.generation), visit("existing", position.reads_existing);
-  visit("reader", position.reader), visit("turn", position.turn), visit("store", position.store);
+  visit("reader", position.reader), visit("turn", position.fencing_token), visit("store", position.store);
   visit("store_file", position.store_file), visit("written", position.written), visit("complete", position.is_complete);
   visit("node", position.node), visit("version", position.version), visit("publication", position.publication);
-  visit("outlasted", position.has_outlasted), visit("committed", position.committed);
+  visit("outlasted", position.has_slot_survived_restart), visit("committed", position.committed);
   visit("children", position.children);
   visit("not_before", position.not_before), visit("gap", position.fills_gap), visit("after", position.after);
-  visit("seen", position.seen), visit("horizon", position.horizon), visit("table", position.table);
-  visit("table_oid", position.table_oid), visit("floors", position.floors), visit("members", position.members);
-  visit("unread", position.unread), visit("single", position.single),
+  visit("seen", position.seen), visit("horizon", position.transaction_id_horizon), visit("table", position.table);
+  visit("table_oid", position.table_oid), visit("floors", position.skip_floors), visit("members", position.members);
+  visit("unread", position.unread), visit("single", position.former_single_table),
       visit("refilled", position.last_reset_transaction);
   visit("deferred", position.deferred), visit("resumed", position.resumed);
-  visit("renamed", position.renamed), visit("strayed", position.strayed);
-  visit("floor_times", position.floor_times), visit("unordered", position.unordered);
+  visit("renamed", position.renamed), visit("strayed", position.stray_shards);
+  visit("floor_times", position.skip_floor_micros), visit("unordered", position.tables_without_floor);
   visit("emptied", position.last_bulk_removal), visit("fresh", position.unverified), visit("aside", position.suspended);
-  visit("firsts", position.first_rows), visit("listed", position.listed), visit("attached", position.attached);
-  visit("rewritten", position.rewritten), visit("bases", position.bases), visit("released", position.released);
+  visit("firsts", position.first_row_by_table), visit("listed", position.listed), visit("attached", position.attached);
+  visit("rewritten", position.rewritten_relation_files), visit("bases", position.initial_floors),
+      visit("released", position.released_lsn);
 }
-constexpr std::size_t kFirstLines = 5;
+constexpr std::size_t kAlwaysWrittenLineCount = 5;
 
 /// Each overload returns the text that follows a line's name, and whether the value differs from its default.
-std::pair<std::string, bool> line_rest(const std::string& text) { return {' ' + text, !text.empty()}; }
-std::pair<std::string, bool> line_rest(std::uint64_t number) { return {' ' + std::to_string(number), number != 0}; }
-std::pair<std::string, bool> line_rest(bool is_set) { return {"", is_set}; }
-std::pair<std::string, bool> line_rest(const SeenRows& seen) { return {' ' + seen.text(), !seen.empty()}; }
-std::pair<std::string, bool> line_rest(Timestamp time) {
-  return line_rest(static_cast<std::uint64_t>(time.time_since_epoch().count()));
+std::pair<std::string, bool> format_line_value(const std::string& text) { return {' ' + text, !text.empty()}; }
+std::pair<std::string, bool> format_line_value(std::uint64_t number) {
+  return {' ' + std::to_string(number), number != 0};
 }
-std::pair<std::string, bool> line_rest(const std::set<std::string>& names) {
+std::pair<std::string, bool> format_line_value(bool is_set) { return {"", is_set}; }
+std::pair<std::string, bool> format_line_value(const ReadRowsSummary& seen) {
+  return {' ' + seen.text(), !seen.empty()};
+}
+std::pair<std::string, bool> format_line_value(Timestamp time) {
+  return format_line_value(static_cast<std::uint64_t>(time.time_since_epoch().count()));
+}
+std::pair<std::string, bool> format_line_value(const std::set<std::string>& names) {
   std::string words;
-  for (const std::string& name : names) words += ' ' + word_of(name);
+  for (const std::string& name : names) words += ' ' + encode_word(name);
   return {words, !names.empty()};
 }
-std::pair<std::string, bool> line_rest(const std::map<std::string, std::uint64_t>& numbers) {
+std::pair<std::string, bool> format_line_value(const std::map<std::string, std::uint64_t>& numbers) {
   std::string words;
-  for (const auto& [name, number] : numbers) words += ' ' + word_of(name) + ' ' + std::to_string(number);
+  for (const auto& [name, number] : numbers) words += ' ' + encode_word(name) + ' ' + std::to_string(number);
   return {words, !numbers.empty()};
 }
-std::pair<std::string, bool> line_rest(const std::map<std::string, std::string>& names) {
+std::pair<std::string, bool> format_line_value(const std::map<std::string, std::string>& names) {
   std::string words;
-  for (const auto& [name, other] : names) words += ' ' + word_of(name) + ' ' + word_of(other);
+  for (const auto& [name, other] : names) words += ' ' + encode_word(name) + ' ' + encode_word(other);
   return {words, !names.empty()};
 }
 
-std::string cut_table_name(std::string_view& words) { return value_of_word(detail::cut_word(words)).value_or(""); }
+std::string cut_table_name(std::string_view& words) { return decode_word(detail::cut_word(words)).value_or(""); }
 
-void read_rest(std::string_view rest, std::string& text) { text = rest; }
-void read_rest(std::string_view rest, std::uint64_t& number) {
+void parse_line_value(std::string_view rest, std::string& text) { text = rest; }
+void parse_line_value(std::string_view rest, std::uint64_t& number) {
   number = detail::parse_number<std::uint64_t>(rest).value_or(0);
 }
-void read_rest(std::string_view /*rest*/, bool& is_set) { is_set = true; }
-void read_rest(std::string_view rest, SeenRows& seen) { seen = SeenRows::parse(rest); }
-void read_rest(std::string_view rest, Timestamp& time) {
+void parse_line_value(std::string_view /*rest*/, bool& is_set) { is_set = true; }
+void parse_line_value(std::string_view rest, ReadRowsSummary& seen) { seen = ReadRowsSummary::parse(rest); }
+void parse_line_value(std::string_view rest, Timestamp& time) {
   time = Timestamp{Duration{std::max<std::int64_t>(0, detail::parse_number<std::int64_t>(rest).value_or(0))}};
 }
-void read_rest(std::string_view rest, std::set<std::string>& names) {
+void parse_line_value(std::string_view rest, std::set<std::string>& names) {
   while (!rest.empty()) names.insert(cut_table_name(rest));
 }
-void read_rest(std::string_view rest, std::map<std::string, std::uint64_t>& numbers) {
+void parse_line_value(std::string_view rest, std::map<std::string, std::uint64_t>& numbers) {
   while (!rest.empty()) {
     std::uint64_t& number = numbers[cut_table_name(rest)];
-    read_rest(detail::cut_word(rest), number);
+    parse_line_value(detail::cut_word(rest), number);
   }
 }
-void read_rest(std::string_view rest, std::map<std::string, std::string>& names) {
+void parse_line_value(std::string_view rest, std::map<std::string, std::string>& names) {
   while (!rest.empty()) {
     std::string& other = names[cut_table_name(rest)];
     other = cut_table_name(rest);
@@ -105,14 +110,14 @@ void read_shape_line(std::string_view key, std::string_view rest, TableShape& sh
 
 }  // namespace
 
-std::string word_of(std::optional<std::string_view> value) {
+std::string encode_word(std::optional<std::string_view> value) {
   std::string word = value ? "=" : "-";
   for (const char c : value.value_or(""))
     c > ' ' && c < 0x7F && c != '%' ? word += c : word += '%' + backends::hex_digits_of({&c, 1});
   return word;
 }
 
-std::optional<std::string> value_of_word(std::string_view word) {
+std::optional<std::string> decode_word(std::string_view word) {
   return word.starts_with('=') ? percent_decode(word.substr(1)) : std::nullopt;
 }
 
@@ -121,12 +126,12 @@ std::optional<std::string> value_of_word(std::string_view word) {
 std::string LogPosition::text() const {
   std::string lines;
   for_each_line(*this, [&, count = std::size_t{0}](std::string_view name, const auto& member) mutable {
-    const auto [rest, is_set] = line_rest(member);
-    if (count++ < kFirstLines || is_set) lines.append(name).append(rest) += '\n';
+    const auto [rest, is_set] = format_line_value(member);
+    if (count++ < kAlwaysWrittenLineCount || is_set) lines.append(name).append(rest) += '\n';
   });
   std::map<std::string, std::string> names_by_shape;
   for (const auto& [name, shape] : shapes)
-    name.empty() ? lines += lines_of_shape(shape) : names_by_shape[lines_of_shape(shape)] += ' ' + word_of(name);
+    name.empty() ? lines += lines_of_shape(shape) : names_by_shape[lines_of_shape(shape)] += ' ' + encode_word(name);
   for (const auto& [shape, names] : names_by_shape)
     if (!shape.empty()) lines.append("tables").append(names).append("\n").append(shape);
   return lines;
@@ -145,7 +150,7 @@ LogPosition LogPosition::parse(std::string_view lines) {
     std::string_view rest = detail::cut_word(lines, '\n');
     const std::string_view key = detail::cut_word(rest);
     for_each_line(position, [&](std::string_view name, auto& member) {
-      if (name == key) read_rest(rest, member);
+      if (name == key) parse_line_value(rest, member);
     });
     if (key == "tables")
       for (names.clear(); !rest.empty();) names.push_back(cut_table_name(rest));

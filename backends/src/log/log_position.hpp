@@ -16,9 +16,9 @@ namespace waybill::logs {
 
 using Column = backends::TableFacts::Column;
 
-/// Encodes any bytes, or NULL, as one non-empty word of printable ASCII. value_of_word() decodes such a word.
-[[nodiscard]] std::string word_of(std::optional<std::string_view> value);
-[[nodiscard]] std::optional<std::string> value_of_word(std::string_view word);
+/// Encodes any bytes, or NULL, as one non-empty word of printable ASCII. decode_word() decodes such a word.
+[[nodiscard]] std::string encode_word(std::optional<std::string_view> value);
+[[nodiscard]] std::optional<std::string> decode_word(std::string_view word);
 
 /// The columns that a table had at some place in a log. MySQL's binlog does not name a row's columns by default, so the
 /// position has to remember them.
@@ -28,10 +28,10 @@ struct TableShape {
   bool may_be_moved{false};    ///< A later statement may also have changed the columns' order.
 };
 
-/// The value in LogPosition::floors while no row has shown where a table's skipped rows end.
+/// The value in LogPosition::skip_floors while no row has shown where a table's skipped rows end.
 inline constexpr std::uint64_t kUnknownFloor = UINT64_MAX;
 /// The value in LogPosition::unverified for a table that the operator has asked for, and that needs no verification.
-inline constexpr std::uint64_t kNamedInUrl = 0;
+inline constexpr std::uint64_t kNeedsNoVerification = 0;
 
 [[nodiscard]] inline std::uint64_t microseconds_of(Timestamp time) {
   return static_cast<std::uint64_t>(std::max(time, Timestamp{}).time_since_epoch().count());
@@ -43,10 +43,10 @@ inline constexpr std::uint64_t kNamedInUrl = 0;
 /// Why a table is suspended, which means that its rows are not sent. The numbers are part of the stored format.
 enum class SuspensionReason : std::uint8_t {
   none = 0,
-  copied = 1,    ///< The table has a row that was copied or moved from a followed table.
-  old = 2,       ///< The table began with a row that was created long before it arrived there.
-  renamed = 3,   ///< The table had rows before its name matched the pattern.
-  unfit = 4,     ///< The table's columns or key do not fit the mapping.
+  copied = 1,            ///< The table has a row that was copied or moved from a followed table.
+  old = 2,               ///< The table began with a row that was created long before it arrived there.
+  renamed = 3,           ///< The table had rows before its name matched the pattern.
+  mapping_mismatch = 4,  ///< The table's columns or key do not fit the mapping.
   detached = 5,  ///< PostgreSQL: the table was a partition of a followed table. The operator is not asked about it.
   /// PostgreSQL: the table may or may not have been a child of a followed table when it got its rows.
   unknown_parent = 6,
@@ -57,23 +57,23 @@ enum class SuspensionReason : std::uint8_t {
 /// also identifies the server's history, counts rows, and summarises what has been read.
 struct LogPosition {
   // Who reads the log, and into which store.
-  std::string reader{};   ///< The unique name of the reader's run. It is empty after a clean stop.
-  std::uint64_t turn{0};  ///< A fencing token, which rises whenever another reader takes over.
-  std::string store{};    ///< The origin of the store that gets the events. It is empty for a store in memory.
+  std::string reader{};            ///< The unique name of the reader's run. It is empty after a clean stop.
+  std::uint64_t fencing_token{0};  ///< A fencing token, which rises whenever another reader takes over.
+  std::string store{};             ///< The origin of the store that gets the events. It is empty for a store in memory.
   std::string store_file{};
   Timestamp written{};      ///< When the position record was written.
   bool is_complete{false};  ///< The reader stopped cleanly, and had delivered everything that it had read.
   /// PostgreSQL, and only in the record of a durable store: the LSN up to which the slot may have been advanced, and
   /// behind it the `server` on which that was. The record's `at` is no such bound, since it waits for the deliveries.
-  std::string released{};
+  std::string released_lsn{};
 
   // Which server's history the position belongs to.
   std::string server{};       ///< PostgreSQL: the cluster and its timeline. MySQL: the server's UUID.
   std::string node{};         ///< PostgreSQL: the time of the server's start. MariaDB: its id, host and port.
   std::uint64_t version{0};   ///< PostgreSQL's major version.
   std::string publication{};  ///< PostgreSQL: the text of ReplicationSlot::Coverage, which shows later changes.
-  bool has_outlasted{false};  ///< PostgreSQL: the slot has survived a restart or a failover.
-  std::string children{};     ///< PostgreSQL: the tables' partitions and inheritance children; see LoggedRelations.
+  bool has_slot_survived_restart{false};  ///< PostgreSQL: the slot has survived a restart or a failover.
+  std::string children{};  ///< PostgreSQL: the tables' partitions and inheritance children; see LoggedRelations.
 
   // How far the log has been read.
   std::string at{};  ///< A place between two transactions, in the server's own notation.
@@ -88,8 +88,8 @@ struct LogPosition {
   bool reads_existing{false};  ///< The table must be read before the log.
   bool fills_gap{false};       ///< That read takes only the rows that may have been missed in a gap of the log.
   std::string after{};         ///< The last row that the read has passed on; see TableRead::place().
-  SeenRows seen{};             ///< A summary of all rows that were read, from the table or from the log.
-  std::uint64_t horizon{0};    ///< PostgreSQL: all transactions with lower ids lie before `at`.
+  ReadRowsSummary seen{};      ///< A summary of all rows that were read, from the table or from the log.
+  std::uint64_t transaction_id_horizon{0};  ///< PostgreSQL: all transactions with lower ids lie before `at`.
 
   // Which tables are followed. Maps and sets are keyed by the names that LogTables gives the tables.
   std::string table{};         ///< The table's name, or the pattern of several tables.
@@ -99,32 +99,32 @@ struct LogPosition {
   std::map<std::string, TableShape> shapes{};  ///< MySQL: each table's columns at `at`.
   /// A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
   /// with a lower MappedRow::serial are not sent when a gap is filled from the table.
-  std::map<std::string, std::uint64_t> floors{};
+  std::map<std::string, std::uint64_t> skip_floors{};
   /// When each floor was set, in microseconds by the server's clock.
-  std::map<std::string, std::uint64_t> floor_times{};
+  std::map<std::string, std::uint64_t> skip_floor_micros{};
   /// Each floor as it was just before the place in the log was chosen. Keys below it were certainly skipped, while
   /// higher ones may belong to rows that the log has too.
-  std::map<std::string, std::uint64_t> bases{};
+  std::map<std::string, std::uint64_t> initial_floors{};
   /// The tables in which a later row sorts among the skipped ones, so that no floor separates them.
-  std::set<std::string> unordered{};
+  std::set<std::string> tables_without_floor{};
   std::set<std::string> unread{};  ///< The tables that have joined later, and whose existing rows are still to be read.
-  std::string single{};            ///< The table that was followed alone before there was a pattern.
+  std::string former_single_table{};     ///< The table that was followed alone before there was a pattern.
   std::string last_reset_transaction{};  ///< The last transaction that may have emptied or replaced a table.
   Timestamp last_bulk_removal{};         ///< PostgreSQL: when rows may last have gone without a DELETE, as by TRUNCATE.
   /// PostgreSQL: maps a relation's file in which delayed rows were seen to a later file in which some of them were seen
   /// again. That proves that the relation was rewritten, as by VACUUM FULL, and not truncated.
-  std::map<std::string, std::string> rewritten{};
+  std::map<std::string, std::string> rewritten_relation_files{};
 
   // Which tables of a pattern are followed; see log_members.cpp.
   /// The followed tables. On PostgreSQL each has its OID, and `publication` describes exactly these tables.
   std::map<std::string, std::uint64_t> members{};
   /// The new tables whose first rows are still to be checked. Each has a time in microseconds at which it did not exist
-  /// yet, or kNamedInUrl.
+  /// yet, or kNeedsNoVerification.
   std::map<std::string, std::uint64_t> unverified{};
   /// The tables whose rows are not sent, each with its SuspensionReason.
   std::map<std::string, std::uint64_t> suspended{};
-  /// Each member's current and previous first row; see note_first_row().
-  std::map<std::string, std::string> first_rows{};
+  /// Each member's current and previous first row; see record_first_row().
+  std::map<std::string, std::string> first_row_by_table{};
   Timestamp listed{};  ///< When the members were first recorded, by the server's clock.
   /// PostgreSQL: the children that were tables of their own before, by OID, with the transactions that attached them.
   std::map<std::string, std::uint64_t> attached{};
@@ -137,7 +137,7 @@ struct LogPosition {
   std::map<std::string, std::string> renamed{};
   /// The shards that got rows while their name did not match the pattern. MySQL lists them by their former name, and
   /// PostgreSQL by their OID.
-  std::set<std::string> strayed{};
+  std::set<std::string> stray_shards{};
 
   [[nodiscard]] std::string text() const;
   /// Returns whether the text begins with the lines that text() has written first in every release.

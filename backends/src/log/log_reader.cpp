@@ -15,13 +15,13 @@
 namespace waybill::logs {
 namespace {
 
-constexpr Duration kCheckAfterRows = std::chrono::seconds{1};
-constexpr Duration kCheckEvery = std::chrono::seconds{5};
+constexpr Duration kServerCheckIntervalAfterRows = std::chrono::seconds{1};
+constexpr Duration kServerCheckInterval = std::chrono::seconds{5};
 /// A row waits at most this long for more rows to join its batch, while the reader passes other tables' changes.
 constexpr Duration kMaxBatchDelay = std::chrono::milliseconds{20};
 /// Writers round NOW(), and MariaDB logs whole seconds, so a due time this close to the commit means "at once".
-constexpr Duration kLeastDelay = std::chrono::seconds{1};
-constexpr std::size_t kMostRememberedRows = 250'000;
+constexpr Duration kMinScheduledDelay = std::chrono::seconds{1};
+constexpr std::size_t kMaxRememberedRowHashes = 250'000;
 
 /// Texts that are too long for an event count too, because such a row is stored whole as a dead event.
 std::size_t bytes_of(const LogEvent& row) {
@@ -40,45 +40,46 @@ LogReader::LogReader(std::shared_ptr<remote::Connection> connection, LogOptions 
       options_(std::move(options)),
       position_keeper_(keeper),
       tables_(connection_->statements(), options_, server.table),
-      record_(*connection_, options_, server.record) {}
+      position_record_(*connection_, options_, server.record) {}
 
 void LogReader::start(const std::string& position) {
   if (feed_.reader.empty()) feed_.reader = unique_owner();
   choose_position(position);
-  was_replaced_ = is_from_record_ && !position.empty();
-  follow_other_table();
+  was_replaced_ = is_position_from_record_ && !position.empty();
+  adapt_to_changed_table();
   if (!feed_.seek.empty()) {
     position_.reads_existing = feed_.seek == "table";
     position_.fills_gap = false;
     position_.after.clear();
     position_.not_before = parse_time(feed_.seek).value_or(Timestamp{});
     position_.seen = {};
-    position_.floors = position_.floor_times = position_.bases = position_.members = position_.unverified = {};
-    position_.unread = position_.unordered = {};
+    position_.skip_floors = position_.skip_floor_micros = position_.initial_floors = position_.members =
+        position_.unverified = {};
+    position_.unread = position_.tables_without_floor = {};
   }
   apply_table_options();
   if (position_.reads_existing) verify_unseen_tables();
   if (feed_.seek == "table") {  // No row counts as skipped or as read, not even in a gap that lies ahead.
-    position_.horizon = 0;
-    for (const std::string& name : tables_.names()) position_.floors[name] = 0;
+    position_.transaction_id_horizon = 0;
+    for (const std::string& name : tables_.names()) position_.skip_floors[name] = 0;
   }
   const bool is_first = position_.at.empty();
-  std::map<std::string, std::uint64_t> bases;
+  std::map<std::string, std::uint64_t> initial_floors;
   if (feed_.seek.empty() ? is_first && !position_.reads_existing : feed_.seek != "table")
-    for (const std::string& name : tables_.names()) bases[name] = current_floor_of(name);
-  locate();
+    for (const std::string& name : tables_.names()) initial_floors[name] = current_floor_of(name);
+  locate_start_position();
   if (!tables_.pattern().empty() && position_.listed == Timestamp{})  // An earlier release has not recorded it.
     position_.listed = is_first ? server_now() : std::max(position_.committed, time_of(1));
   const bool skips_existing = is_first && !position_.reads_existing && !has_gap_ahead();
   if (feed_.seek.empty() ? skips_existing : feed_.seek != "table")
     for (const std::string& name : tables_.names()) record_floor(name);
-  for (const auto& [name, base] : bases)
-    if (position_.bases.contains(name)) position_.bases[name] = base;
+  for (const auto& [name, base] : initial_floors)
+    if (position_.initial_floors.contains(name)) position_.initial_floors[name] = base;
 }
 
 void LogReader::choose_position(const std::string& given) {
   position_ = LogPosition::parse(given);
-  recorded_position_ = record_.read();
+  recorded_position_ = position_record_.read();
   if (!recorded_position_) {
     if (!given.empty()) return;
     position_.reads_existing = options_.reads_existing;
@@ -92,10 +93,10 @@ void LogReader::choose_position(const std::string& given) {
                                               detail::feeds_another_store({.store = recorded_position_->store,
                                                                            .file = recorded_position_->store_file}));
   const bool is_newer = recorded_position_->reader != feed_.reader &&
-                        recorded_position_->turn >= std::max<std::uint64_t>(position_.turn, 1);
-  is_from_record_ = given.empty() || (is_newer && (is_others || position_keeper_ == PositionKeeper::log));
-  if (is_from_record_) position_ = *recorded_position_;
-  if (is_from_record_ && !position_.store.empty() && position_.at.empty() && is_others)
+                        recorded_position_->fencing_token >= std::max<std::uint64_t>(position_.fencing_token, 1);
+  is_position_from_record_ = given.empty() || (is_newer && (is_others || position_keeper_ == PositionKeeper::log));
+  if (is_position_from_record_) position_ = *recorded_position_;
+  if (is_position_from_record_ && !position_.store.empty() && position_.at.empty() && is_others)
     report_loss("the store that was fed before has not recorded what it had delivered");
 }
 
@@ -103,72 +104,75 @@ std::string LogReader::register_reader(std::string refusal) {
   const auto is_mine = [&](const LogPosition& one) { return one.reader == feed_.reader && one.store == feed_.store; };
   const bool is_registered = recorded_position_ && is_mine(*recorded_position_);
   if (!is_mine(position_) || (recorded_position_ && !is_registered))
-    position_.turn = std::max(position_.turn, recorded_position_ ? recorded_position_->turn : 0) + 1;
+    position_.fencing_token =
+        std::max(position_.fencing_token, recorded_position_ ? recorded_position_->fencing_token : 0) + 1;
   position_.reader = feed_.reader;
   position_.store = feed_.store;
   position_.store_file = feed_.file;
   position_.written = {};
   position_.is_complete = false;
-  position_.released.clear();
+  position_.released_lsn.clear();
   if (position_keeper_ == PositionKeeper::caller && feed_.store.empty()) return "the store has no origin";
   // A new record has no place in the log yet. It only tells the next reader whether to begin with the table's rows.
   LogPosition record = recorded_position_.value_or(
       LogPosition{.reads_existing = position_.at.empty() ? position_.reads_existing : options_.reads_existing,
                   .table = position_.table});
   record.reader = feed_.reader;
-  record.turn = position_.turn;
+  record.fencing_token = position_.fencing_token;
   record.store = feed_.store;
   record.store_file = feed_.file;
   record.is_complete = false;
-  if (refusal.empty() && !(is_registered && recorded_position_->turn == position_.turn))
-    refusal = record_.write(record);
-  keeps_record_ = refusal.empty();
-  if (keeps_record_) recorded_position_ = std::move(record);
-  if (!keeps_record_ && feed_.adopts && recorded_position_ && recorded_position_->store != feed_.store)
-    refuse_without_record(refusal);
+  if (refusal.empty() && !(is_registered && recorded_position_->fencing_token == position_.fencing_token))
+    refusal = position_record_.write(record);
+  can_write_position_record_ = refusal.empty();
+  if (can_write_position_record_) recorded_position_ = std::move(record);
+  if (!can_write_position_record_ && feed_.adopts && recorded_position_ && recorded_position_->store != feed_.store)
+    throw_record_not_writable(refusal);
   return refusal;
 }
 
 void LogReader::write_position_record(LogPosition position) {
-  if (!keeps_record_) return;
-  if (position.released.empty() && recorded_position_) position.released = recorded_position_->released;
-  const std::string refusal = record_.write(position);
-  if (!refusal.empty() && position_keeper_ == PositionKeeper::log) refuse_without_record(refusal);
+  if (!can_write_position_record_) return;
+  if (position.released_lsn.empty() && recorded_position_) position.released_lsn = recorded_position_->released_lsn;
+  const std::string refusal = position_record_.write(position);
+  if (!refusal.empty() && position_keeper_ == PositionKeeper::log) throw_record_not_writable(refusal);
   if (refusal.empty()) recorded_position_ = std::move(position);
 }
 
-void LogReader::refuse_without_record(const std::string& why) const {
+void LogReader::throw_record_not_writable(const std::string& why) const {
   throw StorageError(ErrorCode::denied, "the position can't be written to the table waybill_log_position, since " +
                                             why +
                                             "; follow the primary with the rights CREATE, SELECT, INSERT, UPDATE and "
                                             "DELETE on that table, or name a file with position_file=");
 }
 
-bool LogReader::is_same_database() const { return feed_.adopts || (recorded_position_ && record_.is_in_database()); }
+bool LogReader::is_same_database() const {
+  return feed_.adopts || (recorded_position_ && position_record_.is_in_database());
+}
 
 // A position of an earlier turn is ignored, because it would undo the progress of the reader that came after it.
 void LogReader::confirm(const std::string& position) {
   const LogPosition safe = LogPosition::parse(position);
-  if (safe.turn != position_.turn) return;
+  if (safe.fencing_token != position_.fencing_token) return;
   if (position_keeper_ == PositionKeeper::log && !has_signed_off_) write_position_record(safe);
   release(safe);
 }
 
 void LogReader::note_delivered(const std::string& position) {
-  if (LogPosition safe = LogPosition::parse(position); safe.turn == position_.turn)
+  if (LogPosition safe = LogPosition::parse(position); safe.fencing_token == position_.fencing_token)
     write_position_record(std::move(safe));
 }
 
 // The record's write is itself in the log, and pg_upgrade refuses a slot with unread changes, so the reader reads past
 // it. The first write also makes the server flush its log. The second write saves the place that was reached.
 std::string LogReader::sign_off(const std::string& position, const std::string& delivered) {
-  if (LogPosition::parse(position).turn != position_.turn || !recorded_position_) return position;
+  if (LogPosition::parse(position).fencing_token != position_.fencing_token || !recorded_position_) return position;
   bool reads_on = position == last_returned_position_ && is_streaming_ && !table_read_;
   if (reads_on) check_server();
   std::string last = position;
   for (int round = 0; round < 2 && (round == 0 || reads_on); ++round) {
     LogPosition record = LogPosition::parse(position == delivered ? last : delivered);
-    if (record.turn != position_.turn) record = *recorded_position_;
+    if (record.fencing_token != position_.fencing_token) record = *recorded_position_;
     record.reader.clear();
     record.is_complete = position == delivered;
     write_position_record(std::move(record));
@@ -195,18 +199,19 @@ LogBatch LogReader::read(Duration wait, std::size_t most_bytes) {
 }
 
 LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
-  if (steady_time() - checked_at_ >= (has_unchecked_rows_ ? kCheckAfterRows : kCheckEvery)) {
+  if (steady_time() - server_checked_at_ >=
+      (has_unchecked_rows_ ? kServerCheckIntervalAfterRows : kServerCheckInterval)) {
     check_server();
-    checked_at_ = steady_time();
+    server_checked_at_ = steady_time();
     has_unchecked_rows_ = false;
   }
-  if (!end_queried_at_ || steady_time() - *end_queried_at_ >= kCheckEvery) {
+  if (!end_queried_at_ || steady_time() - *end_queried_at_ >= kServerCheckInterval) {
     server_time_ = query_end_of_log();
     end_queried_at_ = steady_time();
   }
   fill_batch(wait, most_bytes);
   has_unchecked_rows_ = has_unchecked_rows_ || !batch_.events.empty();
-  follow_delayed_rows();
+  recheck_delayed_rows();
   batch_.has_caught_up = update_position() && !table_read_ && is_streaming_;
   if (table_read_) position_.after = table_read_->place();
   if (batch_.has_caught_up) {
@@ -226,13 +231,13 @@ LogBatch LogReader::read_events(Duration wait, std::size_t most_bytes) {
 
 // While a table is read concurrently with the log, the two take turns by batch, so neither waits long for the other.
 void LogReader::fill_batch(Duration wait, std::size_t most_bytes) {
-  is_tables_turn_ = !is_tables_turn_;
+  is_table_read_next_ = !is_table_read_next_;
   Duration until = steady_time() + wait;
   while (!batch_.is_milestone && batch_.events.size() + batch_.deleted.size() < options_.settings.in_flight &&
          batch_bytes_ < most_bytes) {
     const Duration now = steady_time();
     const bool has_table_row = table_read_ && !table_read_->is_waiting();
-    if (has_table_row && (is_tables_turn_ || !table_read_->is_concurrent_with_log())) {
+    if (has_table_row && (is_table_read_next_ || !table_read_->is_concurrent_with_log())) {
       if (now >= until + kMaxBatchDelay) break;
       read_table_row();
       continue;
@@ -260,14 +265,15 @@ void LogReader::read_table(TableRead::Snapshot snapshot, std::string gap_conditi
 
 void LogReader::read_table_row() {
   const auto take = [this](LogTable& table, std::span<const Value> values, MappedRow row) {
-    if (table_read_fingerprints_.size() < kMostRememberedRows)
-      table_read_fingerprints_.push_back(row.mark.fingerprint);
+    if (table_read_fingerprints_.size() < kMaxRememberedRowHashes)
+      table_read_fingerprints_.push_back(row.ranked_fingerprint.fingerprint);
     else
-      table_read_fingerprints_[table_rows_++ % kMostRememberedRows] = row.mark.fingerprint;
+      table_read_fingerprints_[fingerprint_overwrite_count_++ % kMaxRememberedRowHashes] =
+          row.ranked_fingerprint.fingerprint;
     row.row.place = LogRow::kExisting + row.row.event.event_no;
     check_zone(table, row, std::nullopt);
     const Timestamp now = row.due ? SystemClock{}.now() : Timestamp{};
-    push(table, values, row, now);
+    add_to_batch(table, values, row, now);
   };
   try {
     if (table_read_->step(take)) return;
@@ -290,7 +296,7 @@ void LogReader::read_table_row() {
   batch_.is_milestone = true;  // Save now: a second read would send newer rows before older logged ones.
 }
 
-void LogReader::begin_rows(const std::string& transaction, Timestamp committed) {
+void LogReader::set_current_transaction(const std::string& transaction, Timestamp committed) {
   if (transaction != transaction_) row_ordinal_ = 0;
   transaction_ = transaction;
   commit_time_ = committed;
@@ -305,33 +311,33 @@ bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::str
   position_.committed = commit_time_;
   position_.rows = row_ordinal_;
   MappedRow row = table.row_of(values, commit_time_, position_.generation);
-  if (!table_read_ &&
-      std::binary_search(table_read_fingerprints_.begin(), table_read_fingerprints_.end(), row.mark.fingerprint))
+  if (!table_read_ && std::binary_search(table_read_fingerprints_.begin(), table_read_fingerprints_.end(),
+                                         row.ranked_fingerprint.fingerprint))
     return false;
   const std::string ordinal = std::to_string(row_ordinal_);
   row.row.place.reserve(transaction_.size() + 1 + ordinal.size());
   row.row.place.append(transaction_).append(1, ' ').append(ordinal);
   if (!flaw.empty()) row.row.flaw = flaw;
   check_zone(table, row, commit_time_);
-  return push(table, values, row, commit_time_);
+  return add_to_batch(table, values, row, commit_time_);
 }
 
 void LogReader::add_deleted_row(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
   LogEvent& deleted = batch_.deleted.emplace_back();
   deleted.event.event_no = row.row.event.event_no;
   deleted.reference = reference_to(options_.settings.name, DelayedRow{}, table, values, row);
-  if (row.is_numbered_by_key) deleted.home = home_of(table);
+  if (row.is_numbered_by_key) deleted.home = key_namespace_of(table);
 }
 
 /// Moves the row into the batch, and returns whether it is delayed.
-bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written) {
-  position_.seen.add(row.mark);
-  if (!position_.floors.empty()) lower_floor(table, row, written);
-  if (!table.name().empty() && !position_.first_rows.contains(table.name()))
-    note_first_row(table.name(), sample_of(table, values, row));
-  if (row.is_numbered_by_key) row.row.home = home_of(table);
+bool LogReader::add_to_batch(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written) {
+  position_.seen.add(row.ranked_fingerprint);
+  if (!position_.skip_floors.empty()) lower_floor(table, row, written);
+  if (!table.name().empty() && !position_.first_row_by_table.contains(table.name()))
+    record_first_row(table.name(), sample_of(table, values, row));
+  if (row.is_numbered_by_key) row.row.home = key_namespace_of(table);
   std::optional<DelayedRow> delayed;
-  if (table.has_status() && row.due && *row.due > written + kLeastDelay) delayed = {*row.due, written};
+  if (table.has_status() && row.due && *row.due > written + kMinScheduledDelay) delayed = {*row.due, written};
   if (delayed || options_.settings.delete_after)
     row.row.reference = reference_to(options_.settings.name, delayed, table, values, row);
   if (delayed) delayed_event_indexes_.push_back(batch_.events.size());
@@ -340,14 +346,14 @@ bool LogReader::push(LogTable& table, std::span<const Value> values, MappedRow& 
   return delayed.has_value();
 }
 
-const std::string& LogReader::home_of(const LogTable& table) {
+const std::string& LogReader::key_namespace_of(const LogTable& table) {
   const std::uint64_t reset_hash = detail::fnv1a(position_.last_reset_transaction) + position_.table_oid;
-  if (const std::uint64_t all = detail::fnv1a(table.name(), reset_hash); all != home_.first) {
+  if (const std::uint64_t all = detail::fnv1a(table.name(), reset_hash); all != key_namespace_cache_.first) {
     const auto brief = [](const std::string& text) { return detail::hex_digits(detail::fnv1a(text)).substr(9); };
-    home_ = {all, brief(options_.database + ' ' + tables_.qualified(table.name())) + '.' +
-                      brief(options_.settings.name + ' ' + std::to_string(reset_hash))};
+    key_namespace_cache_ = {all, brief(options_.database + ' ' + tables_.qualified(table.name())) + '.' +
+                                     brief(options_.settings.name + ' ' + std::to_string(reset_hash))};
   }
-  return home_.second;
+  return key_namespace_cache_.second;
 }
 
 void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed) {
@@ -358,7 +364,7 @@ void LogReader::check_zone(LogTable& table, const MappedRow& row, std::optional<
 }
 
 // An event that is read late is due as soon as it is stored, so its row is checked before the batch is returned.
-void LogReader::follow_delayed_rows() {
+void LogReader::recheck_delayed_rows() {
   if (delayed_event_indexes_.empty()) return;
   std::vector<std::string> references;
   for (const std::size_t at : delayed_event_indexes_) references.push_back(batch_.events[at].reference);
@@ -369,7 +375,7 @@ void LogReader::follow_delayed_rows() {
     const std::optional<RowState>& state = lookups[at].state;
     if (!state) continue;
     LogEvent& row = batch_.events[delayed_event_indexes_[at]];
-    add_file(row.reference, lookups[at].file);
+    add_file_to_reference(row.reference, lookups[at].file);
     // A row that is gone after its due time may be cancelled or merely cleaned up, so it is flagged, not dropped.
     if (state->is_gone && !state->is_wanted && row.flaw.empty() && row.event.next_retry_time <= SystemClock{}.now())
       row.flaw = LogRow::kGone;
@@ -401,14 +407,14 @@ std::vector<RowLookupResult> LogReader::look_up_with_deletes(std::span<const std
   const auto relation_of = [](std::string_view file) { return detail::cut_word(file, '.'); };
   for (const RowLookupResult& one : lookups)
     if (one.file != one.recorded.file && relation_of(one.file) == relation_of(one.recorded.file))
-      position_.rewritten[one.recorded.file] = one.file;
+      position_.rewritten_relation_files[one.recorded.file] = one.file;
   std::vector<std::size_t> places;
   std::vector<RowLookupResult> missing;
   for (std::size_t at = 0; at < lookups.size(); ++at)
     if (const std::optional<RowState>& state = lookups[at].state; state && state->is_gone)
       places.push_back(at), missing.push_back(lookups[at]);
   if (missing.empty()) return lookups;
-  if (vanished_row_hashes_.size() > kMostRememberedRows) vanished_row_hashes_.clear();
+  if (vanished_row_hashes_.size() > kMaxRememberedRowHashes) vanished_row_hashes_.clear();
   const auto is_new = [&](const RowLookupResult& one) { return !vanished_row_hashes_.contains(hash_of(one)); };
   const std::vector<bool> is_deleted = were_deleted(missing, std::ranges::any_of(missing, is_new));
   std::size_t count = 0;
@@ -428,23 +434,23 @@ void LogReader::erase(std::span<const std::string> references) {
   erase_rows(*connection_, tables_, references);
 }
 
-void LogReader::renumber(Timestamp time) {
+void LogReader::start_new_key_generation(Timestamp time) {
   if (time < position_.not_before) return;
   position_.generation = "@" + std::to_string(time.time_since_epoch() / std::chrono::milliseconds{1});
 }
 
 // Without a summary the whole table may be read again. Its rows then keep their numbers, so that the store drops them.
-void LogReader::note_divergence() {
-  if (!position_.seen.empty()) renumber(SystemClock{}.now());
+void LogReader::handle_lost_commits() {
+  if (!position_.seen.empty()) start_new_key_generation(SystemClock{}.now());
   position_.transaction.clear();
 }
 
-void LogReader::note_truncation(const std::string& name, Timestamp time) {
-  renumber(time);
+void LogReader::handle_truncation(const std::string& name, Timestamp time) {
+  start_new_key_generation(time);
   position_.last_reset_transaction = transaction_;
   table_read_fingerprints_.clear();
-  if (const auto floor = position_.floors.find(name); floor != position_.floors.end()) floor->second = 0;
-  position_.unordered.erase(name);
+  if (const auto floor = position_.skip_floors.find(name); floor != position_.skip_floors.end()) floor->second = 0;
+  position_.tables_without_floor.erase(name);
   if (tables_.pattern().empty()) position_.seen = {};
 }
 
@@ -461,7 +467,7 @@ void LogReader::refuse_other_server(const std::string& why) const {
 }
 
 void LogReader::throw_log_in_use() {
-  const LogPosition holder = record_.read().value_or(LogPosition{});
+  const LogPosition holder = position_record_.read().value_or(LogPosition{});
   throw LogInUse(kAnotherReader + (" with slot=" + options_.slot) + (holder.reader.empty() ? "" : ": " + holder.reader),
                  {holder.reader, holder.store, holder.store_file});
 }
@@ -469,12 +475,12 @@ void LogReader::throw_log_in_use() {
 // Any answer on the connection proves that it still holds the lock. Behind a pooler, or with several primaries, there
 // is no such lock, and only the record shows another reader.
 void LogReader::renew() {
-  if (!record_.is_in_database()) (void)connection_->is_read_only();
-  std::optional<LogPosition> now = record_.read();
+  if (!position_record_.is_in_database()) (void)connection_->is_read_only();
+  std::optional<LogPosition> now = position_record_.read();
   if (!now) return;
   if (now->reader != feed_.reader) throw_log_in_use();
   recorded_position_ = std::move(now);
-  keeps_record_ = true;
+  can_write_position_record_ = true;
 }
 
 void require_no_error(const std::vector<Finding>& findings) {
@@ -482,7 +488,7 @@ void require_no_error(const std::vector<Finding>& findings) {
     if (one.level == Finding::Level::error) throw StorageError(ErrorCode::schema, one.detail + "; " + one.advice);
 }
 
-Finding requirement(bool is_met, std::string name, std::string seen, std::string advice) {
+Finding requirement_finding(bool is_met, std::string name, std::string seen, std::string advice) {
   return {is_met ? Finding::Level::ok : Finding::Level::error, std::move(name), std::move(seen),
           is_met ? "" : std::move(advice)};
 }

@@ -55,7 +55,7 @@ class LogReader : public ILogReader {
 
  protected:
   /// Finds position_ in this server's log, calls register_reader(), and then read_table() if the position requires it.
-  virtual void locate() = 0;
+  virtual void locate_start_position() = 0;
   /// Begins to read the log at position_.
   virtual void open_stream() = 0;
   /// Handles the next message of the log. Returns false if none has come within `wait`.
@@ -85,7 +85,7 @@ class LogReader : public ILogReader {
   virtual void await_commits() {}
   /// Returns false while the tables lack rows that were already read, as on a replica that is behind the position.
   [[nodiscard]] virtual bool can_look_up() const { return true; }
-  /// Returns whether locate() has found a gap that the stream has yet to reach.
+  /// Returns whether locate_start_position() has found a gap that the stream has yet to reach.
   [[nodiscard]] virtual bool has_gap_ahead() const { return false; }
 
   /// Writes into the position record that this reader has taken over. Call it after all checks of the server, so that a
@@ -94,7 +94,7 @@ class LogReader : public ILogReader {
   [[nodiscard]] std::string register_reader(std::string refusal = {});
   /// Updates the record, if this reader keeps one. Throws if the write is refused and no store keeps the position.
   void write_position_record(LogPosition position);
-  [[noreturn]] void refuse_without_record(const std::string& why) const;
+  [[noreturn]] void throw_record_not_writable(const std::string& why) const;
   /// Returns whether a server with another history holds this source's database nevertheless: it has the source's
   /// record, or the operator has said so with --adopt.
   [[nodiscard]] bool is_same_database() const;
@@ -104,7 +104,7 @@ class LogReader : public ILogReader {
   /// Begins to read the tables. The log is not read until that is done, unless its stream is already open.
   void read_table(TableRead::Snapshot snapshot, std::string gap_condition = {});
   /// Names the transaction to which the following rows belong. It may be called repeatedly for one transaction.
-  void begin_rows(const std::string& transaction, Timestamp committed);
+  void set_current_transaction(const std::string& transaction, Timestamp committed);
   /// Takes an inserted row, whose values are in the order given to LogTable::bind(). A row with a `flaw` is passed on
   /// with that reason, and gives no event. Returns whether the row is a delayed event.
   bool add_row(LogTable& table, std::span<const Value> values, std::string_view flaw = {});
@@ -113,10 +113,10 @@ class LogReader : public ILogReader {
   /// Counts a row that another pass over the log takes, so that each row has the same ordinal number in both passes.
   void skip_row() noexcept { ++row_ordinal_; }
   /// Gives a new suffix to the event numbers that are made of keys, because keys may be used again from this time on.
-  void renumber(Timestamp time);
+  void start_new_key_generation(Timestamp time);
   /// Notes that the database has lost commits that were already read, as after a restore.
-  void note_divergence();
-  void note_truncation(const std::string& name, Timestamp time);
+  void handle_lost_commits();
+  void handle_truncation(const std::string& name, Timestamp time);
   void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
   /// Reports a loss for a table of LogPosition::strayed that matches the pattern again, under this name.
@@ -153,11 +153,11 @@ class LogReader : public ILogReader {
   const PositionKeeper position_keeper_;
   LogFeed feed_;  ///< Who reads, for which store, and any --seek or --adopt.
   LogTables tables_;
-  PositionRecord record_;
+  PositionRecord position_record_;
   std::optional<LogPosition> recorded_position_;  ///< The record as it was last read or written.
   LogPosition position_;
-  bool is_from_record_{false};  ///< position_ was taken from the record, not from the caller.
-  bool keeps_record_{false};    ///< register_reader() was able to write the record.
+  bool is_position_from_record_{false};    ///< position_ was taken from the record, not from the caller.
+  bool can_write_position_record_{false};  ///< register_reader() was able to write the record.
   bool has_signed_off_{false};
   std::string trouble_;   ///< For LogBatch::trouble.
   std::string obstacle_;  ///< For LogBatch::obstacle.
@@ -165,8 +165,8 @@ class LogReader : public ILogReader {
  private:
   void choose_position(const std::string& given);
   void require_no_earlier_slot();
-  void follow_other_table();
-  void follow_other_pattern(const std::string& former);
+  void adapt_to_changed_table();
+  void adapt_to_changed_pattern(const std::string& former);
   [[nodiscard]] std::uint64_t current_floor_of(const std::string& name);
   void lower_floor(const LogTable& table, const MappedRow& row, Timestamp written);
   void apply_table_options();
@@ -175,7 +175,7 @@ class LogReader : public ILogReader {
                                                         const std::optional<RowSample>& logged);
   [[nodiscard]] bool should_emit_row(LogTable& table, std::span<const Value> values);
   void report_suspension(const std::string& name);
-  void note_first_row(const std::string& name, const RowSample& row);
+  void record_first_row(const std::string& name, const RowSample& row);
   [[nodiscard]] bool was_row_moved_from_member(const RowSample& sample, const std::string& name);
   [[nodiscard]] std::optional<RowSample> first_row_of(const std::string& name);
   void review_tables(bool is_behind);
@@ -183,17 +183,17 @@ class LogReader : public ILogReader {
   void fill_batch(Duration wait, std::size_t most_bytes);
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
-  bool push(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);
-  [[nodiscard]] const std::string& home_of(const LogTable& table);
+  bool add_to_batch(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);
+  [[nodiscard]] const std::string& key_namespace_of(const LogTable& table);
   void check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed);
-  void follow_delayed_rows();
+  void recheck_delayed_rows();
   [[nodiscard]] bool read_to_end();
 
   std::optional<TableRead> table_read_;
   /// The fingerprints of the latest rows from a table read, which the log may repeat. They are sorted when the read
   /// ends.
   std::vector<std::uint64_t> table_read_fingerprints_;
-  std::uint64_t table_rows_{0};
+  std::uint64_t fingerprint_overwrite_count_{0};
   LogBatch batch_{.is_milestone = true};
   std::vector<std::size_t> delayed_event_indexes_;  ///< The indexes of the delayed events in batch_.
   std::unordered_set<std::uint64_t>
@@ -202,17 +202,18 @@ class LogReader : public ILogReader {
   Duration next_table_review_at_{Duration::min()};
   std::string suspension_message_;  ///< The advice about a suspended table, for LogBatch::obstacle.
   std::size_t batch_bytes_{0};
-  std::string last_returned_position_;          ///< The position of the last batch.
-  std::pair<std::uint64_t, std::string> home_;  ///< The cache of home_of(): a hash of its inputs, and its result.
+  std::string last_returned_position_;  ///< The position of the last batch.
+  std::pair<std::uint64_t, std::string>
+      key_namespace_cache_;  ///< The cache of key_namespace_of(): a hash of its inputs, and its result.
   std::string transaction_;
   Timestamp commit_time_{};
   std::uint64_t row_ordinal_{0};  ///< The number of the last row within its transaction.
-  Duration checked_at_{steady_time()};
+  Duration server_checked_at_{steady_time()};
   std::optional<Duration> end_queried_at_;  ///< When query_end_of_log() was last called.
   Timestamp server_time_{};                 ///< The server's time that it returned.
   bool has_unchecked_rows_{false};
   bool is_streaming_{false};
-  bool is_tables_turn_{false};
+  bool is_table_read_next_{false};
   bool was_replaced_{false};
   bool has_warned_of_zone_{false};
   bool has_warned_of_order_{false};
@@ -221,7 +222,7 @@ class LogReader : public ILogReader {
 /// Throws StorageError for the first finding that is an error.
 void require_no_error(const std::vector<Finding>& findings);
 /// Returns a finding that is an error, with the advice, unless `is_met`.
-[[nodiscard]] Finding requirement(bool is_met, std::string name, std::string seen, std::string advice);
+[[nodiscard]] Finding requirement_finding(bool is_met, std::string name, std::string seen, std::string advice);
 
 /// The base class of each server's IChangeLog. It makes a `Reader` for each connection, and connects with a `Login`.
 template <class Reader, class Login>
@@ -240,7 +241,7 @@ class ServerLog : public IChangeLog {
     try {
       add_doctor_findings(findings);
     } catch (const StorageError& error) {
-      findings.push_back(requirement(false, "log", error.what(), "fix that, then run `waybill doctor` again"));
+      findings.push_back(requirement_finding(false, "log", error.what(), "fix that, then run `waybill doctor` again"));
     }
     return findings;
   }

@@ -14,7 +14,7 @@ namespace {
 
 /// Keeps only the facts about the tables in `kept`, under the names that those tables have now.
 template <class Fact>
-void carry_over(std::map<std::string, Fact>& facts, LogTables& tables, const std::set<std::string>& kept) {
+void keep_entries_of_tables(std::map<std::string, Fact>& facts, LogTables& tables, const std::set<std::string>& kept) {
   for (auto& [name, fact] : std::exchange(facts, {}))
     if (const std::string now = tables.current_name_of(name); kept.contains(now)) facts[now] = std::move(fact);
 }
@@ -26,7 +26,7 @@ void carry_over(std::map<std::string, Fact>& facts, LogTables& tables, const std
 void LogReader::require_no_earlier_slot() {
   if (options_.given.given("slot")) return;
   const std::vector<std::string> names = tables_.names();
-  for (const auto& [slot, other] : record_.others()) {
+  for (const auto& [slot, other] : position_record_.others()) {
     if (!slot.starts_with("waybill_") || other.store != feed_.store || other.table.empty()) continue;
     const auto is_covered = [&, &label = other.table](const std::string& name) { return tables_.covers(label, name); };
     const bool overlaps = std::any_of(names.begin(), names.end(), is_covered);
@@ -42,35 +42,36 @@ void LogReader::require_no_earlier_slot() {
 
 // Handles a position that names another table than the URL. If the former table no longer exists, it is taken to have
 // been renamed, and the position keeps the former name, under which the log has its rows.
-void LogReader::follow_other_table() {
-  tables_.set_former_single_table(position_.single);
+void LogReader::adapt_to_changed_table() {
+  tables_.set_former_single_table(position_.former_single_table);
   const std::string former = position_.table;
   if (former == tables_.label()) return;
   if (!former.empty() && tables_.pattern().empty() && !tables_.exists(former)) return;
-  if (!former.empty() && !position_.at.empty()) follow_other_pattern(former);
+  if (!former.empty() && !position_.at.empty()) adapt_to_changed_pattern(former);
   position_.table = tables_.label();
   position_.table_oid = 0;
 }
 
 // The tables that were followed before continue where they were. The added ones begin as at a first start.
-void LogReader::follow_other_pattern(const std::string& former) {
+void LogReader::adapt_to_changed_pattern(const std::string& former) {
   if (former.find_first_of("*?") == std::string::npos)
-    tables_.set_former_single_table(position_.single = tables_.qualified(former));
+    tables_.set_former_single_table(position_.former_single_table = tables_.qualified(former));
   std::set<std::string> kept;
   std::set<std::string> added;
-  for (const std::string& name : tables_.matching()) (tables_.covers(former, name) ? kept : added).insert(name);
-  carry_over(position_.shapes, tables_, kept);
-  carry_over(position_.floors, tables_, kept);
-  carry_over(position_.floor_times, tables_, kept);
-  carry_over(position_.bases, tables_, kept);
-  carry_over(position_.members, tables_, kept);
-  for (const std::string& name : std::exchange(position_.unordered, {}))
-    position_.unordered.insert(tables_.current_name_of(name));
+  for (const std::string& name : tables_.matching_table_names())
+    (tables_.covers(former, name) ? kept : added).insert(name);
+  keep_entries_of_tables(position_.shapes, tables_, kept);
+  keep_entries_of_tables(position_.skip_floors, tables_, kept);
+  keep_entries_of_tables(position_.skip_floor_micros, tables_, kept);
+  keep_entries_of_tables(position_.initial_floors, tables_, kept);
+  keep_entries_of_tables(position_.members, tables_, kept);
+  for (const std::string& name : std::exchange(position_.tables_without_floor, {}))
+    position_.tables_without_floor.insert(tables_.current_name_of(name));
   std::erase_if(added, [&](const std::string& name) { return position_.suspended.contains(name); });
   if (!tables_.pattern().empty())
-    for (const std::string& name : added) position_.unverified[name] = kNamedInUrl;
-  carry_over(position_.deferred, tables_, kept);
-  carry_over(position_.resumed, tables_, kept);
+    for (const std::string& name : added) position_.unverified[name] = kNeedsNoVerification;
+  keep_entries_of_tables(position_.deferred, tables_, kept);
+  keep_entries_of_tables(position_.resumed, tables_, kept);
   position_.rows = 0;  // The followed tables have changed, so the count of a transaction's rows no longer holds.
   position_.after.clear();
   // If no table is kept, the new ones may be the former tables under new names, whose rows were already sent.
@@ -78,37 +79,37 @@ void LogReader::follow_other_pattern(const std::string& former) {
     return warn("the position is that of " + former + ", so the rows that are in " + tables_.label() +
                 " are not read; `waybill consume URL --store STORE --seek table` has the source do that");
   if (options_.reads_existing) return position_.unread.merge(added);
-  if (position_.floors.empty()) added.merge(kept);
+  if (position_.skip_floors.empty()) added.merge(kept);
   for (const std::string& name : added) record_floor(name);
 }
 
 std::uint64_t LogReader::current_floor_of(const std::string& name) {
-  return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_serial()); })
+  return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_order_value()); })
       .value_or(kUnknownFloor);
 }
 
 void LogReader::record_floor(const std::string& name) {
-  position_.floors[name] = kUnknownFloor;  // It stays so if the table does not fit the mapping.
-  position_.floors[name] = position_.bases[name] = current_floor_of(name);
-  position_.floor_times[name] = microseconds_of(server_now());
-  position_.unordered.erase(name);
+  position_.skip_floors[name] = kUnknownFloor;  // It stays so if the table does not fit the mapping.
+  position_.skip_floors[name] = position_.initial_floors[name] = current_floor_of(name);
+  position_.skip_floor_micros[name] = microseconds_of(server_now());
+  position_.tables_without_floor.erase(name);
 }
 
 // Each row that is read lowers the floor to itself, since the source may have begun at an earlier place in the log. But
 // a row that was written after the floor was set may sort among the skipped rows, as with ids from two generators. No
 // floor separates the two kinds then, and the table is marked as unordered.
 void LogReader::lower_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
-  const auto floor = position_.floors.find(table.name());
-  if (floor == position_.floors.end() || row.serial >= floor->second) return;
-  floor->second = row.serial;
-  const auto time = position_.floor_times.find(table.name());
-  if (time == position_.floor_times.end()) return;
+  const auto floor = position_.skip_floors.find(table.name());
+  if (floor == position_.skip_floors.end() || row.order_value >= floor->second) return;
+  floor->second = row.order_value;
+  const auto time = position_.skip_floor_micros.find(table.name());
+  if (time == position_.skip_floor_micros.end()) return;
   const Timestamp set_at = std::chrono::floor<std::chrono::seconds>(time_of(time->second));  // As MariaDB logs it.
   // A floor that is a time begins at the first row, which a slower transaction may precede by a little.
   const bool is_among_skipped = table.is_ordered_by_key()
-                                    ? row.serial < position_.bases[table.name()]
+                                    ? row.order_value < position_.initial_floors[table.name()]
                                     : row.created && *row.created < set_at - std::chrono::minutes{1};
-  if (written >= set_at && is_among_skipped) position_.unordered.insert(table.name());
+  if (written >= set_at && is_among_skipped) position_.tables_without_floor.insert(table.name());
 }
 
 bool LogReader::needs_table_read() {
@@ -121,16 +122,17 @@ bool LogReader::needs_table_read() {
 // If all keys of a table lie below its floor, its keys may have started again from the beginning during the gap.
 void LogReader::require_floors(const std::string& gap, const std::string& onward) {
   // A position of version 0.2 has no floors. The first row that was read serves as the floor there.
-  const bool has_start = !position_.floors.empty() || (!position_.seen.empty() && tables_.any().has_rising_ranks());
-  if (!options_.reads_existing && !has_start) refuse_gap(gap, tables_.label(), onward);
+  const bool has_start =
+      !position_.skip_floors.empty() || (!position_.seen.empty() && tables_.any_table().has_rising_ranks());
+  if (!options_.reads_existing && !has_start) throw_unfillable_gap(gap, tables_.label(), onward);
   for (const std::string& name : tables_.names()) {
-    const auto floor = position_.floors.find(name);
-    if (floor == position_.floors.end() || floor->second == 0) continue;
+    const auto floor = position_.skip_floors.find(name);
+    if (floor == position_.skip_floors.end() || floor->second == 0) continue;
     const std::uint64_t next = current_floor_of(name);
     if (next == 0)
       floor->second = 0;
-    else if (floor->second == kUnknownFloor || next < floor->second || position_.unordered.contains(name))
-      refuse_gap(gap, tables_.qualified(name), onward);
+    else if (floor->second == kUnknownFloor || next < floor->second || position_.tables_without_floor.contains(name))
+      throw_unfillable_gap(gap, tables_.qualified(name), onward);
   }
 }
 
@@ -141,10 +143,11 @@ void LogReader::report_stray_rows(const std::string& name) {
 
 void LogReader::recover_from_gap(std::string reason, const std::string& onward) {
   verify_unseen_tables();
-  const bool is_exact = position_.horizon != 0;
+  const bool is_exact = position_.transaction_id_horizon != 0;
   if (!is_exact) require_floors(reason, onward);
   const auto has_history = [](const auto& floor) { return floor.second != 0; };
-  const bool leaves_history = !is_exact && std::any_of(position_.floors.begin(), position_.floors.end(), has_history);
+  const bool leaves_history =
+      !is_exact && std::any_of(position_.skip_floors.begin(), position_.skip_floors.end(), has_history);
   position_.reads_existing = position_.fills_gap = true;
   position_.last_bulk_removal = server_now();
   reason += "; the rows that are still in the table are read";

@@ -15,9 +15,9 @@ namespace {
 constexpr std::size_t kMaxCachedFilterResults = 10'000;
 
 /// Returns whether the field is part of the event. The other fields hold the state of its delivery.
-bool is_content(std::string_view field) {
+bool is_content_field(std::string_view field) {
   return field == "next_retry_time" ||
-         !(backends::is_among(backends::kWritten, field) || field == "publish_status" || field == "deleted");
+         !(backends::is_among(backends::kWrittenBackColumns, field) || field == "publish_status" || field == "deleted");
 }
 
 bool holds_numbers_or_times(const Column& column) {
@@ -31,15 +31,15 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
     : statements_(statements), server_(server), name_(shard.name), database_(shard.database), model_(model) {
   const backends::Driver& driver = statements_.driver();
   if (!name_.empty()) model_.table = shard.table;
-  std::tie(model_, facts_) = backends::read_fitting_model(statements_, TableModel(model_));
+  std::tie(model_, facts_) = backends::resolve_model_and_table(statements_, TableModel(model_));
   key_ = backends::key_of(facts_, model_);
   const bool is_ours =
       backends::is_message_table(model) ||
       (model.table == "biz_outbox_event" && model.layout.empty() && model.time_zone.empty() && !driver.writers_zone);
   zone_ = backends::configured_zone(driver, is_ours ? *known_table("biz_message_event") : model_);
-  assumes_zone_ = is_ours ? !driver.own_zone : model.time_zone.empty() && !driver.writers_zone;
+  assumes_zone_ = is_ours ? !driver.event_tables_zone : model.time_zone.empty() && !driver.writers_zone;
   std::shared_ptr<const backends::ColumnTimes> times = driver.dialect->times_of(statements_, model_, facts_);
-  condition_ = model_.filter.empty() ? "" : driver.dialect->filter_on(facts_, model_.filter);
+  condition_ = model_.filter.empty() ? "" : driver.dialect->normalized_filter_sql(facts_, model_.filter);
   has_status_ = !backends::RowCopies::are_needed_for(model_);
   if (has_status_) {
     TableModel alive = model_;
@@ -50,7 +50,7 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   }
   // Waybill's tables have microseconds. The application's own has the times of NOW(), in the server's zone.
   if (const Column* created = facts_.column("create_time");
-      is_ours && !driver.own_zone && created != nullptr && created->type == "datetime") {
+      is_ours && !driver.event_tables_zone && created != nullptr && created->type == "datetime") {
     zone_ = nullptr;
     model_.time_zone.clear();
   }
@@ -78,7 +78,7 @@ bool LogTable::is_ordered_by_key() const {
 }
 
 // Only the key is asked for its highest value. Any other column may lack an index, and would cost a full scan.
-std::uint64_t LogTable::next_serial() const {
+std::uint64_t LogTable::next_order_value() const {
   const backends::Driver& driver = statements_.driver();
   const std::string key = "t." + driver.dialect->quoted(key_[0]);
   const std::string from = " FROM " + quoted_name() + " AS t";
@@ -125,19 +125,19 @@ std::string LogTable::as_parameter(const Column& column, const std::string& valu
 std::vector<std::string> LogTable::condition_columns() const {
   std::vector<std::string> names;
   for (const Column& column : facts_.columns)
-    if (!condition_.empty() && backends::mentions(condition_, column.name)) names.push_back(column.name);
+    if (!condition_.empty() && backends::sql_mentions_name(condition_, column.name)) names.push_back(column.name);
   return names;
 }
 
-bool LogTable::uses(const std::string& column) const {
-  const auto has_it = [&](const auto& one) { return one.second == column && is_content(one.first); };
+bool LogTable::uses_column(const std::string& column) const {
+  const auto has_it = [&](const auto& one) { return one.second == column && is_content_field(one.first); };
   return std::any_of(model_.columns.begin(), model_.columns.end(), has_it) || backends::is_among(key_, column) ||
          backends::is_among(condition_columns(), column);
 }
 
 // Returns the index of a current column among the bound ones. If its name is not among them, and the bound column at
 // the same index is no longer in the table, the column is taken to have been renamed.
-std::size_t LogTable::place_of(const std::string& name) {
+std::size_t LogTable::resolve_column_index(const std::string& name) {
   const Column* now = facts_.column(name);
   const auto is_it = [&](const Column& one) { return facts_.column(one.name) == now; };
   auto place = static_cast<std::size_t>(std::find_if(columns_.begin(), columns_.end(), is_it) - columns_.begin());
@@ -145,62 +145,64 @@ std::size_t LogTable::place_of(const std::string& name) {
     place = static_cast<std::size_t>(now - facts_.columns.data());
     if (place >= columns_.size() || facts_.column(columns_[place].name) != nullptr) return kNoColumn;
   }
-  needed_[place] = true;
+  is_column_needed_[place] = true;
   return place;
 }
 
 std::size_t LogTable::field_named(std::string_view name) {
   const auto known = std::find_if(fields_.begin(), fields_.end(), [&](const Field& one) { return one.name == name; });
   if (known != fields_.end()) return static_cast<std::size_t>(known - fields_.begin());
-  fields_.push_back({.name = std::string(name), .is_needed = backends::is_needed(name)});
+  fields_.push_back({.name = std::string(name), .is_required_field = backends::is_required_field(name)});
   return fields_.size() - 1;
 }
 
 void LogTable::resolve_fields() {
   fields_.clear();
   for (const std::string_view name : kFieldNames) (void)field_named(name);
-  const std::string within = backends::within("");
+  const std::string json_container_key = backends::json_container_key("");
   for (const auto& [listed, column] : model_.columns) {
-    const std::string name = listed.substr(listed.starts_with(within) ? within.size() : 0);
-    if (!is_content(name)) continue;
+    const std::string name = listed.substr(listed.starts_with(json_container_key) ? json_container_key.size() : 0);
+    if (!is_content_field(name)) continue;
     const auto path = model_.paths.find(name);
     Field& field = fields_[field_named(name)];
-    field.column = place_of(column);
+    field.column = resolve_column_index(column);
     field.paths = detail::parse_json_paths(path == model_.paths.end() ? "" : path->second);
   }
   for (const auto& [name, constant] : model_.constants) {
-    std::vector<Field::Part> parts;
+    std::vector<Field::TemplatePiece> parts;
     for (std::string_view rest = constant; parts.empty() || !rest.empty();) {
-      Field::Part& part = parts.emplace_back(Field::Part{std::string(detail::cut_word(rest, '{'))});
+      Field::TemplatePiece& part = parts.emplace_back(Field::TemplatePiece{std::string(detail::cut_word(rest, '{'))});
       if (!rest.empty()) part.field = field_named(detail::cut_word(rest, '}'));
     }
     Field& field = fields_[field_named(name)];
     field.constant = constant;
     field.parts = std::move(parts);
   }
-  headers_.clear();
-  for (const std::string& name : backends::header_fields(model_)) headers_.push_back(field_named(name));
+  header_field_indexes_.clear();
+  for (const std::string& name : backends::header_fields(model_)) header_field_indexes_.push_back(field_named(name));
 }
 
 void LogTable::bind(std::vector<Column> columns) {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   columns_ = std::move(columns);
-  needed_.assign(columns_.size(), false);
-  is_binary_.clear();
-  for (const Column& column : columns_) is_binary_.push_back(server_.holds_bytes(column));
+  is_column_needed_.assign(columns_.size(), false);
+  is_column_binary_.clear();
+  for (const Column& column : columns_) is_column_binary_.push_back(server_.holds_bytes(column));
   resolve_fields();
   const std::size_t number = fields_[field_named("event_no")].column.value_or(kNoColumn);
-  has_integer_numbers_ = number != kNoColumn && backends::holds_integers(columns_[number]);
-  key_places_.clear();
-  for (const std::string& name : key_) key_places_.push_back(place_of(name));
-  rank_place_ = place_of(rank_column());
-  serial_place_ = is_ordered_by_key() ? key_places_[0] : has_rising_ranks() ? rank_place_ : kNoColumn;
+  has_integer_event_no_ = number != kNoColumn && backends::holds_integers(columns_[number]);
+  key_column_indexes_.clear();
+  for (const std::string& name : key_) key_column_indexes_.push_back(resolve_column_index(name));
+  rank_column_index_ = resolve_column_index(rank_column());
+  order_column_index_ = is_ordered_by_key()  ? key_column_indexes_[0]
+                        : has_rising_ranks() ? rank_column_index_
+                                             : kNoColumn;
 
   std::string row = "1 AS waybill_one";
-  condition_places_.clear();
+  filter_column_indexes_.clear();
   for (const std::string& name : condition_columns()) {
-    condition_places_.push_back(place_of(name));
-    row += ", " + server_.parameter_like(*facts_.column(name)) + " AS " + dialect.quoted(name);
+    filter_column_indexes_.push_back(resolve_column_index(name));
+    row += ", " + server_.typed_parameter_sql(*facts_.column(name)) + " AS " + dialect.quoted(name);
   }
   filter_results_.clear();
   condition_query_ = "SELECT 1 FROM (SELECT " + row + ") AS t WHERE " + condition_;
@@ -214,7 +216,8 @@ std::string LogTable::select(std::span<const SortTerm> more) {
     values.push_back(server_.holds_bytes(column) ? value : dialect.text_of(value));
   };
   bind(facts_.columns);
-  for (const Column& column : facts_.columns) add(needs(values.size()) ? dialect.in_row(column) : "NULL", column);
+  for (const Column& column : facts_.columns)
+    add(needs_column(values.size()) ? dialect.in_row(column) : "NULL", column);
   for (const SortTerm& term : more) add(term.value, term.column);
   return "SELECT /* report */ " + backends::list_of(values) + " FROM " + quoted_name() + " AS t";
 }
@@ -229,15 +232,15 @@ bool LogTable::may_be_delayed(std::span<const Value> values) {
 bool LogTable::is_event(std::span<const Value> values) {
   if (condition_.empty()) return true;
   std::string key;
-  for (const std::size_t place : condition_places_) {
+  for (const std::size_t place : filter_column_indexes_) {
     const Value value = place == kNoColumn ? Value{} : values[place];
     key.append(value ? std::to_string(value->size()) : "").append(":").append(value.value_or(""));
   }
   if (const auto known = filter_results_.find(key); known != filter_results_.end()) return known->second;
   std::vector<std::optional<std::string>> parameters;
-  for (const std::size_t place : condition_places_) {
+  for (const std::size_t place : filter_column_indexes_) {
     auto& one = parameters.emplace_back(place == kNoColumn ? Value{} : values[place]);
-    if (one && is_binary_[place]) one = statements_.driver().dialect->bytes_parameter(*one);
+    if (one && is_column_binary_[place]) one = statements_.driver().dialect->bytes_parameter(*one);
   }
   const std::unique_ptr<backends::Statement> check = statements_.driver().prepare(condition_query_);
   for (const std::optional<std::string>& one : parameters) check->add(one);
@@ -250,7 +253,8 @@ bool LogTable::is_event(std::span<const Value> values) {
 
 std::string LogTable::key_as_words(std::span<const Value> values) const {
   std::vector<std::string> words;
-  for (const std::size_t place : key_places_) words.push_back(word_of(place == kNoColumn ? Value{} : values[place]));
+  for (const std::size_t place : key_column_indexes_)
+    words.push_back(encode_word(place == kNoColumn ? Value{} : values[place]));
   return backends::list_of(words, " ");
 }
 

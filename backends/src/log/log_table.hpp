@@ -44,9 +44,9 @@ inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
 /// A row as an event, together with what the reader needs to know about the row itself.
 struct MappedRow {
   LogEvent row{};
-  RankedFingerprint mark{};
+  RankedFingerprint ranked_fingerprint{};
   /// A number that rises within the table, if a column does. It is compared with floors.
-  std::uint64_t serial{kUnknownFloor};
+  std::uint64_t order_value{kUnknownFloor};
   std::optional<Timestamp> due{};
   std::optional<Timestamp> created{};  ///< The row's own create_time, if it has one.
   bool is_numbered_by_key{false};      ///< The number is made of the key, or is a column of integers.
@@ -78,22 +78,23 @@ class LogTable {
     /// Times in columns whose type begins with this are in UTC, unless they have an offset.
     std::string_view utc_type;
     /// Returns SQL that turns a text parameter into a value that compares like those of the column.
-    std::string (*parameter_like)(const Column&);
+    std::string (*typed_parameter_sql)(const Column&);
     bool (*holds_bytes)(const Column&);
-    std::string_view own_schema;  ///< The query returns the connection's schema.
+    std::string_view current_schema_query;  ///< The query returns the connection's schema.
     std::string_view
-        tables_like;  ///< The query returns SCHEMA.TABLE for the tables whose names are LIKE its parameter.
+        tables_like_query;  ///< The query returns SCHEMA.TABLE for the tables whose names are LIKE its parameter.
     bool schemas_are_databases{false};
     bool sorts_nulls_first{false};
     /// A suffix that makes a SELECT wait for rows whose commit is not visible yet.
-    std::string_view awaiting_commit{};
-    std::string_view hides_rows{};   ///< The query returns whether the session may not see all rows of a table.
-    std::string_view file_of_row{};  ///< An SQL expression for RELATION.FILE, the place where the row `t` is stored.
+    std::string_view await_commit_clause{};
+    std::string_view row_security_query{};  ///< The query returns whether the session may not see all rows of a table.
+    std::string_view
+        row_file_expression{};  ///< An SQL expression for RELATION.FILE, the place where the row `t` is stored.
     /// If it is set, it returns the order in which the rows were written.
     Order (*order_of_writing)(const LogTable&){nullptr};
     // A row must not change between its comparison and its deletion. Each server sets one of the next two to ensure
     // that.
-    std::string_view unless_locked{};  ///< A suffix that makes a SELECT lock rows, and skip locked ones.
+    std::string_view skip_locked_clause{};  ///< A suffix that makes a SELECT lock rows, and skip locked ones.
     /// Makes the transaction that has just begun fail at a row that has changed, or that somebody else holds.
     void (*guard_deletion)(remote::Connection&){nullptr};
   };
@@ -117,21 +118,22 @@ class LogTable {
   [[nodiscard]] backends::Statements& statements() const noexcept { return statements_; }
   [[nodiscard]] std::string quoted_name() const;
   /// Returns whether the mapping or its filter reads the table's column of this name.
-  [[nodiscard]] bool uses(const std::string& column) const;
+  [[nodiscard]] bool uses_column(const std::string& column) const;
   [[nodiscard]] bool has_status() const noexcept { return has_status_; }
   /// Returns whether the application can cancel an event through its row.
   [[nodiscard]] bool has_delays() const { return has_status_ && model_.columns.contains("next_retry_time"); }
   [[nodiscard]] bool has_create_time() const { return model_.columns.contains("create_time"); }
   /// Returns whether RankedFingerprint::rank comes from a number or a time.
   [[nodiscard]] bool has_rising_ranks() const;
-  /// Returns whether MappedRow::serial is the key.
+  /// Returns whether MappedRow::order_value is the key.
   [[nodiscard]] bool is_ordered_by_key() const;
-  /// Returns a MappedRow::serial above those of all rows: 0 if there is none, or kUnknownFloor if the key can't tell.
-  [[nodiscard]] std::uint64_t next_serial() const;
+  /// Returns a MappedRow::order_value above those of all rows: 0 if there is none, or kUnknownFloor if the key can't
+  /// tell.
+  [[nodiscard]] std::uint64_t next_order_value() const;
   /// Returns the SQL condition for the rows that are events. It is empty if all rows are.
   [[nodiscard]] const std::string& condition() const noexcept { return condition_; }
   [[nodiscard]] Order order() const;
-  /// Returns a value as a parameter of Server::parameter_like() takes it.
+  /// Returns a value as a parameter of Server::typed_parameter_sql() takes it.
   [[nodiscard]] std::string as_parameter(const Column& column, const std::string& value) const;
 
   /// Sets the columns of the rows that follow, which are the table's columns at the time those rows were written.
@@ -139,7 +141,7 @@ class LogTable {
   /// Returns a SELECT of all rows, with the values of `more` after the table's columns, and binds those columns.
   [[nodiscard]] std::string select(std::span<const SortTerm> more);
   /// Returns whether the mapping reads the bound column with this index. The caller may pass NULL for the others.
-  [[nodiscard]] bool needs(std::size_t column) const { return needed_[column]; }
+  [[nodiscard]] bool needs_column(std::size_t column) const { return is_column_needed_[column]; }
 
   /// Returns false for a row that has no due time, without mapping it.
   [[nodiscard]] bool may_be_delayed(std::span<const Value> values);
@@ -148,7 +150,7 @@ class LogTable {
   /// Maps a row. `written` replaces a missing create_time, and `generation` is LogPosition::generation.
   [[nodiscard]] MappedRow row_of(std::span<const Value> values, std::optional<Timestamp> written,
                                  const std::string& generation);
-  /// Returns word_of() for each part of the key, with blanks between them.
+  /// Returns encode_word() for each part of the key, with blanks between them.
   [[nodiscard]] std::string key_as_words(std::span<const Value> values) const;
   /// Returns a warning if a row's time shows that its writer has another zone than the one assumed.
   [[nodiscard]] std::string time_zone_warning(Timestamp created, std::optional<Timestamp> committed);
@@ -159,24 +161,24 @@ class LogTable {
   struct Field {
     /// A piece of a constant such as `order-{topic}`: literal text, and the index in fields_ of the placeholder after
     /// it.
-    struct Part {
+    struct TemplatePiece {
       std::string text;
       std::optional<std::size_t> field{};
     };
     std::string name;
-    bool is_needed{false};
+    bool is_required_field{false};
     /// It is kNoColumn for a column that was added after the row was written, which counts as NULL.
     std::optional<std::size_t> column{};
     std::vector<detail::JsonPath> paths{};  ///< The first path that has a value is used.
     std::optional<std::string> constant{};  ///< The value of a field that has no column.
-    std::vector<Part> parts{};              ///< The constant, split at its placeholders.
+    std::vector<TemplatePiece> parts{};     ///< The constant, split at its placeholders.
   };
   class Row;
 
   /// Returns the field's place in fields_, to which it is added if need be.
   std::size_t field_named(std::string_view name);
   void resolve_fields();
-  [[nodiscard]] std::size_t place_of(const std::string& name);
+  [[nodiscard]] std::size_t resolve_column_index(const std::string& name);
   [[nodiscard]] std::vector<std::string> condition_columns() const;
   [[nodiscard]] std::string rank_column() const;
   [[nodiscard]] Duration server_offset();
@@ -196,15 +198,15 @@ class LogTable {
   std::pair<Duration, std::optional<Duration>> server_offset_;  ///< The offset, and when it was read.
 
   std::vector<Column> columns_;
-  std::vector<bool> needed_;
-  std::vector<bool> is_binary_;
+  std::vector<bool> is_column_needed_;
+  std::vector<bool> is_column_binary_;
   std::vector<Field> fields_;
-  std::vector<std::size_t> headers_;  ///< The fields that are one header each.
-  std::vector<std::size_t> key_places_;
-  std::size_t rank_place_{kNoColumn};
-  std::size_t serial_place_{kNoColumn};
-  bool has_integer_numbers_{false};
-  std::vector<std::size_t> condition_places_;
+  std::vector<std::size_t> header_field_indexes_;  ///< The fields that are one header each.
+  std::vector<std::size_t> key_column_indexes_;
+  std::size_t rank_column_index_{kNoColumn};
+  std::size_t order_column_index_{kNoColumn};
+  bool has_integer_event_no_{false};
+  std::vector<std::size_t> filter_column_indexes_;
   std::string condition_query_;  ///< A query that evaluates condition_ for the values of those columns.
   std::unordered_map<std::string, bool>
       filter_results_;  ///< The cached results of condition_query_, keyed by its parameters.

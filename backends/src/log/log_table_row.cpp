@@ -24,7 +24,7 @@ std::uint64_t value_in_base_36(char digit) {
 std::uint64_t rank_of(std::string_view text) {
   if (const auto number = detail::parse_number<std::uint64_t>(text)) return *number;
   if (text.size() > 4 && text[4] == '-')
-    if (const auto written = read_written_time(text))
+    if (const auto written = parse_column_time(text))
       return static_cast<std::uint64_t>(std::max(written->time, Timestamp{}).time_since_epoch().count());
   std::uint64_t rank = 0;
   for (int digits = 0; digits < 12; ++digits) {
@@ -55,9 +55,9 @@ class LogTable::Row {
   void map(std::optional<Timestamp> written, const std::string& generation) {
     (void)append(field("event_no"), event_.event_no);
     const std::uint64_t of_number = detail::fnv1a(event_.event_no);
-    mapped_.is_numbered_by_key = event_.event_no.empty() || table_.has_integer_numbers_;
-    if (event_.event_no.empty()) event_.event_no = number_by_key(generation);
-    has_number_ = true;
+    mapped_.is_numbered_by_key = event_.event_no.empty() || table_.has_integer_event_no_;
+    if (event_.event_no.empty()) event_.event_no = event_no_from_key(generation);
+    is_event_no_complete_ = true;
     mapped_.due = event_.next_retry_time = time(field("next_retry_time"));
     fill(field("aggregate_type"), event_.aggregate_type);
     if (mapped_.due && field("while_delayed").constant == "pass") event_.aggregate_type += "@" + event_.event_no;
@@ -71,40 +71,41 @@ class LogTable::Row {
     event_.remark = text(field("remark"));
     row_.has_version = read_number(field("event_version"), event_.event_version);
     row_.has_max_retry_count = read_number(field("max_retry_count"), event_.max_retry_count);
-    is_local_ = false;
+    was_last_time_zoneless_ = false;
     mapped_.created = time(field("create_time"));
-    mapped_.is_in_assumed_zone = mapped_.created && is_local_ && table_.assumes_zone_;
+    mapped_.is_in_assumed_zone = mapped_.created && was_last_time_zoneless_ && table_.assumes_zone_;
     event_.create_time = mapped_.created ? mapped_.created : written;
     std::string type = content_type();
     event_.event_payload = backends::payload_of(raw(field("event_payload"), type));
     event_.event_headers = headers(std::move(type));
-    if (field("event_payload").column == kNoColumn) refuse("event_payload", "is not in the log");
-    mapped_.mark = {rank_of(value_at(table_.rank_place_).value_or("")), fingerprint(of_number)};
-    if (const Value serial = value_at(table_.serial_place_)) mapped_.serial = rank_of(*serial);
+    if (field("event_payload").column == kNoColumn) record_flaw("event_payload", "is not in the log");
+    mapped_.ranked_fingerprint = {rank_of(value_at(table_.rank_column_index_).value_or("")), fingerprint(of_number)};
+    if (const Value order_value = value_at(table_.order_column_index_)) mapped_.order_value = rank_of(*order_value);
   }
 
  private:
   [[nodiscard]] const Field& field(KnownField known) const { return table_.fields_[known.place]; }
-  [[nodiscard]] bool is(const Field& one, KnownField known) const { return &one == &field(known); }
+  [[nodiscard]] bool is_field(const Field& one, KnownField known) const { return &one == &field(known); }
   [[nodiscard]] Value value_at(std::size_t column) const { return column == kNoColumn ? Value{} : values_[column]; }
 
   /// Hashes the table, the key and the start of the payload. The payload tells a row from an earlier one with the same
   /// key. Blanks are left out, because JSON has different ones in the log and in the table.
   [[nodiscard]] std::uint64_t fingerprint(std::uint64_t hash) const {
     hash = detail::fnv1a(table_.name_, hash);
-    for (const std::size_t column : table_.key_places_)
+    for (const std::size_t column : table_.key_column_indexes_)
       hash = detail::fnv1a(value_at(column).value_or(""), hash * detail::kFnvPrime);
     std::size_t left = 256;
     for (const char& c : event_.event_payload) {
       if (c != ' ') hash = detail::fnv1a({&c, 1}, hash);
       if (c != ' ' && --left == 0) break;
     }
-    // SeenRows adds fingerprints up, so the bits are mixed. Otherwise the differences of similar rows could cancel out.
+    // ReadRowsSummary adds fingerprints up, so the bits are mixed. Otherwise the differences of similar rows could
+    // cancel out.
     for (int round = 0; round < 2; ++round) hash = (hash ^ hash >> 31U) * 0x9E3779B97F4A7C15U;
     return hash;
   }
 
-  void refuse(std::string_view name, const std::string& what) {
+  void record_flaw(std::string_view name, const std::string& what) {
     if (row_.flaw.empty()) row_.flaw = "the column for " + std::string(name) + " " + what;
   }
 
@@ -114,12 +115,12 @@ class LogTable::Row {
   bool append_column(std::size_t column, const Field* strict, std::string& to) {
     const Value value = value_at(column);
     if (!value) return false;
-    if (!table_.is_binary_[column]) {
+    if (!table_.is_column_binary_[column]) {
       to += *value;
     } else if (const std::optional<std::string> readable = backends::text_of_bytes(*value)) {
       to += *readable;
     } else {
-      if (strict != nullptr) refuse(strict->name, "holds bytes that are neither UTF-8 nor a UUID");
+      if (strict != nullptr) record_flaw(strict->name, "holds bytes that are neither UTF-8 nor a UUID");
       to += "0x" + backends::hex_digits_of(*value);
     }
     return true;
@@ -128,7 +129,7 @@ class LogTable::Row {
   /// A constant is NULL as a whole if one of its placeholders is NULL.
   bool append_constant(const Field& from, std::string& to) {
     const std::size_t before = to.size();
-    for (const Field::Part& part : from.parts) {
+    for (const Field::TemplatePiece& part : from.parts) {
       to += part.text;
       if (!part.field || append_or_default(table_.fields_[*part.field], to)) continue;
       to.resize(before);
@@ -143,33 +144,33 @@ class LogTable::Row {
       if (!part || *part == "null") continue;
       const std::string plain = part->starts_with('"') ? json_unquote(*part) : std::string(*part);
       to += plain;
-      return !plain.empty() || !is(from, "aggregate_id");
+      return !plain.empty() || !is_field(from, "aggregate_id");
     }
     return false;
   }
 
   bool append(const Field& from, std::string& to) {
     if (!from.column && !from.constant) return false;
-    const bool is_strict = from.is_needed || is(from, "topic") || is(from, "routing_key");
+    const bool is_strict = from.is_required_field || is_field(from, "topic") || is_field(from, "routing_key");
     const bool has_value = !from.column         ? append_constant(from, to)
                            : from.paths.empty() ? append_column(*from.column, is_strict ? &from : nullptr, to)
                                                 : append_json_part(from, to);
-    if (!has_value && from.is_needed && !is(from, "aggregate_id")) refuse(from.name, "is NULL");
+    if (!has_value && from.is_required_field && !is_field(from, "aggregate_id")) record_flaw(from.name, "is NULL");
     return has_value;
   }
 
   bool append_or_default(const Field& from, std::string& to) {
-    if (is(from, "event_no") && has_number_)
+    if (is_field(from, "event_no") && is_event_no_complete_)
       to += event_.event_no;
     else if (append(from, to))
       return true;
-    else if (is(from, "aggregate_id"))
+    else if (is_field(from, "aggregate_id"))
       to += key_text();
-    else if (is(from, "publish_channel"))
+    else if (is_field(from, "publish_channel"))
       to += "MQ";
-    else if (from.is_needed)
+    else if (from.is_required_field)
       to += table_.model_.table;
-    return from.is_needed;
+    return from.is_required_field;
   }
 
   void fill(const Field& from, std::string& to) {
@@ -185,15 +186,16 @@ class LogTable::Row {
 
   std::string key_text() {
     std::string key;
-    for (const std::size_t& column : table_.key_places_) {
+    for (const std::size_t& column : table_.key_column_indexes_) {
       std::string part;
       (void)append_column(column, nullptr, part);
-      key += &column == &table_.key_places_.back() ? part : backends::replaced_everywhere(part, ":", "%3A") + ":";
+      key +=
+          &column == &table_.key_column_indexes_.back() ? part : backends::replaced_everywhere(part, ":", "%3A") + ":";
     }
     return key;
   }
 
-  std::string number_by_key(const std::string& generation) {
+  std::string event_no_from_key(const std::string& generation) {
     const bool may_repeat = table_.key_.size() == 1 && backends::holds_integers(*table_.facts_.column(table_.key_[0]));
     return table_.model_.table + ":" + key_text() + (may_repeat ? generation : "");
   }
@@ -207,22 +209,22 @@ class LogTable::Row {
     const auto number = detail::parse_number<std::int32_t>(digits.substr(digits.starts_with('+') ? 1 : 0));
     const bool is_whole = number && detail::trim(rest, "0").empty();
     if (is_whole) to = *number;
-    if (!is_whole && is(from, "event_version")) refuse(from.name, "is not a 32-bit whole number");
+    if (!is_whole && is_field(from, "event_version")) record_flaw(from.name, "is not a 32-bit whole number");
     return is_whole;
   }
 
   std::optional<Timestamp> time(const Field& from) {
     const std::optional<std::string> given = text(from);
     if (!given || given->empty()) return std::nullopt;
-    const std::optional<WrittenTime> read = read_written_time(*given);
+    const std::optional<ParsedColumnTime> read = parse_column_time(*given);
     // An event must not go out before it is due.
-    if (!read && !from.paths.empty() && is(from, "next_retry_time"))
-      refuse(from.name, "holds no time that waybill can read");
+    if (!read && !from.paths.empty() && is_field(from, "next_retry_time"))
+      record_flaw(from.name, "holds no time that waybill can read");
     if (!read) return std::nullopt;
     const bool is_utc =
         from.column && from.paths.empty() && table_.columns_[*from.column].type.starts_with(table_.server_.utc_type);
-    is_local_ = read->is_local && !is_utc;
-    return storable_time(is_local_ ? table_.to_utc(read->time) : read->time);
+    was_last_time_zoneless_ = read->is_local && !is_utc;
+    return storable_time(was_last_time_zoneless_ ? table_.to_utc(read->time) : read->time);
   }
 
   /// The default content type applies only to binary payloads, so for a text payload this avoids copying it.
@@ -234,7 +236,7 @@ class LogTable::Row {
   }
 
   [[nodiscard]] bool is_binary(const Field& from) const {
-    return from.column && from.column != kNoColumn && table_.is_binary_[*from.column];
+    return from.column && from.column != kNoColumn && table_.is_column_binary_[*from.column];
   }
 
   [[nodiscard]] backends::RawValue raw(const Field& from, std::string type) const {
@@ -247,7 +249,7 @@ class LogTable::Row {
 
   std::optional<std::string> headers(std::string type) {
     backends::RawValue all = raw(field("event_headers"), std::move(type));
-    for (const std::size_t place : table_.headers_)
+    for (const std::size_t place : table_.header_field_indexes_)
       if (const Field& header = table_.fields_[place]; std::optional<std::string> value = text(header))
         all.headers.emplace_back(header.name.substr(detail::kHeaderField.size()), std::move(*value));
     const Field& key = field("aggregate_id");
@@ -262,8 +264,8 @@ class LogTable::Row {
   MappedRow& mapped_;
   LogEvent& row_;
   NewEvent& event_;
-  bool has_number_{false};  ///< The event's number is complete, so constants may name it.
-  bool is_local_{false};    ///< The last time that was read names no zone.
+  bool is_event_no_complete_{false};    ///< The event's number is complete, so constants may name it.
+  bool was_last_time_zoneless_{false};  ///< The last time that was read names no zone.
 };
 
 MappedRow LogTable::row_of(std::span<const Value> values, std::optional<Timestamp> written,

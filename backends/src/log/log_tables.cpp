@@ -15,16 +15,16 @@ LogTables::LogTables(backends::Statements& statements, const LogOptions& options
       model_(options.model),
       server_(server),
       pattern_(options.given.text("tables")) {
-  schema_ = backends::first_text(statements_.get(server_.own_schema)).value_or("");
+  schema_ = backends::first_text(statements_.get(server_.current_schema_query)).value_or("");
   if (!pattern_.empty() && pattern_.find('.') == std::string::npos) pattern_.insert(0, schema_ + '.');
-  (void)any();
+  (void)any_table();
 }
 
 bool LogTables::fits(const std::string& name) const {
   return glob_match(pattern_, name) && !name.ends_with(".waybill_log_position") && !is_listed_in("other_tables", name);
 }
 
-std::vector<std::string> LogTables::listed_in(const char* option) const {
+std::vector<std::string> LogTables::patterns_in_option(const char* option) const {
   std::vector<std::string> patterns = backends::split_at(url_options_.text(option), ",");
   for (std::string& one : patterns)
     if (one.find('.') == std::string::npos) one.insert(0, "*.");
@@ -32,15 +32,15 @@ std::vector<std::string> LogTables::listed_in(const char* option) const {
 }
 
 bool LogTables::is_listed_in(const char* option, const std::string& name) const {
-  return std::ranges::any_of(listed_in(option), [&](const std::string& one) { return glob_match(one, name); });
+  return std::ranges::any_of(patterns_in_option(option), [&](const std::string& one) { return glob_match(one, name); });
 }
 
-std::vector<std::string> LogTables::matching() {
+std::vector<std::string> LogTables::matching_table_names() {
   if (pattern_.empty()) return {""};
   std::string like = pattern_.substr(pattern_.find('.') + 1);
   std::replace(like.begin(), like.end(), '*', '%');
   std::replace(like.begin(), like.end(), '?', '_');
-  std::vector<std::string> all = backends::texts_of(statements_.get(server_.tables_like).add(like));
+  std::vector<std::string> all = backends::texts_of(statements_.get(server_.tables_like_query).add(like));
   std::erase_if(all, [&](const std::string& name) { return !fits(name); });
   if (all.empty()) throw StorageError(ErrorCode::schema, "no table fits tables=" + pattern_);
   std::sort(all.begin(), all.end());
@@ -48,7 +48,7 @@ std::vector<std::string> LogTables::matching() {
 }
 
 std::vector<std::string> LogTables::names() {
-  std::vector<std::string> all = matching();
+  std::vector<std::string> all = matching_table_names();
   std::erase_if(all, [&](const std::string& name) { return suspended_.contains(name); });
   std::vector<std::string> followed = all;
   std::erase_if(followed, [&](const std::string& name) { return !members_.contains(name); });
@@ -71,25 +71,25 @@ std::string LogTables::current_name_of(const std::string& name) {
 
 LogTable& LogTables::at(const std::string& name) {
   const auto found = tables_.find(name);
-  return found != tables_.end() ? found->second : described(name);
+  return found != tables_.end() ? found->second : reload_table(name);
 }
 
-LogTable& LogTables::described(const std::string& name) {
+LogTable& LogTables::reload_table(const std::string& name) {
   std::optional<LogTable> table;
   try {
     table.emplace(describe(name));
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::schema) throw;
     if (has(name)) throw;
-    table.emplace(first_that_fits()).assume_table_name(name);
+    table.emplace(first_table_fitting_mapping()).assume_table_name(name);
   }
   tables_.erase(name);
   return tables_.emplace(name, *std::move(table)).first->second;
 }
 
 // One table whose name matches by chance, but whose columns do not fit, must not stop the source for the others.
-LogTable LogTables::first_that_fits() {
-  std::vector<std::string> all = matching();
+LogTable LogTables::first_table_fitting_mapping() {
+  std::vector<std::string> all = matching_table_names();
   std::stable_partition(all.begin(), all.end(), [&](const std::string& name) { return !suspended_.contains(name); });
   for (const std::string& name : all)
     if (auto table =
@@ -124,7 +124,7 @@ backends::Statements& LogTables::statements_in(const std::string& database) {
       throw;
     }
   };
-  return in_databases_.try_emplace(database, std::move(driver)).first->second;
+  return statements_by_database_.try_emplace(database, std::move(driver)).first->second;
 }
 
 bool LogTables::exists(const std::string& label) {

@@ -19,11 +19,11 @@ class LogTables {
   /// Returns whether SCHEMA.TABLE fits the pattern, and is not among the option `other_tables`.
   [[nodiscard]] bool fits(const std::string& name) const;
   /// Returns the names of an option such as `other_tables`, each as a pattern with a schema.
-  [[nodiscard]] std::vector<std::string> listed_in(const char* option) const;
+  [[nodiscard]] std::vector<std::string> patterns_in_option(const char* option) const;
   [[nodiscard]] bool is_listed_in(const char* option, const std::string& name) const;
   /// Returns the sorted names of the server's tables that match the pattern. Throws `schema` if there is none.
-  [[nodiscard]] std::vector<std::string> matching();
-  [[nodiscard]] bool has(const std::string& name) { return std::ranges::binary_search(matching(), name); }
+  [[nodiscard]] std::vector<std::string> matching_table_names();
+  [[nodiscard]] bool has(const std::string& name) { return std::ranges::binary_search(matching_table_names(), name); }
   /// Returns the matching tables that are followed: those that are not suspended, and within restrict_to().
   [[nodiscard]] std::vector<std::string> names();
   /// Limits names() to these tables. The limit is ignored if the server has none of them.
@@ -41,17 +41,19 @@ class LogTables {
   /// Returns the table's cached description. A table that was dropped is assumed to be like the other tables.
   [[nodiscard]] LogTable& at(const std::string& name);
   /// Reads the table's definition again.
-  [[nodiscard]] LogTable& described(const std::string& name);
+  [[nodiscard]] LogTable& reload_table(const std::string& name);
   /// Returns a table that fits the mapping.
-  [[nodiscard]] LogTable& any() { return tables_.empty() ? at(first_that_fits().name()) : tables_.begin()->second; }
+  [[nodiscard]] LogTable& any_table() {
+    return tables_.empty() ? at(first_table_fitting_mapping().name()) : tables_.begin()->second;
+  }
   /// Returns the pattern, or the name of the single table.
-  [[nodiscard]] std::string label() { return pattern_.empty() ? any().facts().name : pattern_; }
+  [[nodiscard]] std::string label() { return pattern_.empty() ? any_table().facts().name : pattern_; }
   /// Returns whether the table with this label() exists. It is always true for a pattern.
   [[nodiscard]] bool exists(const std::string& label);
 
  private:
   [[nodiscard]] LogTable describe(const std::string& name);
-  [[nodiscard]] LogTable first_that_fits();
+  [[nodiscard]] LogTable first_table_fitting_mapping();
   [[nodiscard]] backends::Statements& statements_in(const std::string& database);
 
   backends::Statements& statements_;
@@ -63,7 +65,7 @@ class LogTables {
   std::string former_single_table_;
   std::map<std::string, std::uint64_t> members_;
   std::map<std::string, std::uint64_t> suspended_;
-  std::map<std::string, backends::Statements> in_databases_;
+  std::map<std::string, backends::Statements> statements_by_database_;
   std::map<std::string, LogTable> tables_;
 };
 

@@ -9,7 +9,7 @@
 
 namespace waybill::logs {
 
-struct WrittenTime {
+struct ParsedColumnTime {
   Timestamp time{};
   bool is_local{false};  ///< The text names no zone, so `time` is its digits read as UTC.
 };
@@ -24,24 +24,24 @@ inline constexpr Timestamp kLastEventTime = std::chrono::sys_days{std::chrono::y
 
 /// Reads a count of seconds, milliseconds, microseconds or nanoseconds since 1970. The magnitude decides the unit, as
 /// in ServerColumnTimes::sql_by_time_unit().
-[[nodiscard]] inline std::optional<WrittenTime> read_counted_time(std::string_view text) {
+[[nodiscard]] inline std::optional<ParsedColumnTime> parse_epoch_time(std::string_view text) {
   const std::optional<std::int64_t> count = detail::parse_number<std::int64_t>(detail::cut_word(text, '.'));
   const std::optional<std::int64_t> millionths =
       detail::parse_number<std::int64_t>((std::string(text) + "000000").substr(0, 6));
   if (!count || !millionths) return std::nullopt;
-  if (*count < 0) return WrittenTime{};
-  if (*count > kLastEventTime.time_since_epoch().count()) return WrittenTime{Timestamp{Duration{*count / 1000}}};
+  if (*count < 0) return ParsedColumnTime{};
+  if (*count > kLastEventTime.time_since_epoch().count()) return ParsedColumnTime{Timestamp{Duration{*count / 1000}}};
   const std::int64_t unit = *count < 100'000'000'000 ? 1'000'000 : *count < 100'000'000'000'000 ? 1000 : 1;
-  return WrittenTime{Timestamp{Duration{*count * unit + *millionths * unit / 1'000'000}}};
+  return ParsedColumnTime{Timestamp{Duration{*count * unit + *millionths * unit / 1'000'000}}};
 }
 
 /// Takes a count, a day, or a time of ISO 8601 whose seconds and offset may be missing.
-[[nodiscard]] inline std::optional<WrittenTime> read_written_time(std::string_view given) {
+[[nodiscard]] inline std::optional<ParsedColumnTime> parse_column_time(std::string_view given) {
   constexpr std::size_t kDay = 10;
   constexpr std::size_t kMinute = 16;
   // PostgreSQL has `infinity`, and years of five digits.
   if (given == "infinity" || (given.size() > kDay && given[5] == '-' && given[8] == '-')) return {{kLastEventTime}};
-  if (given.size() < kDay || given[4] != '-') return read_counted_time(given);
+  if (given.size() < kDay || given[4] != '-') return parse_epoch_time(given);
   const std::size_t zone = std::min(given.find_first_of("Z+-", kDay), given.size());
   std::string text(given.substr(0, zone));
   if (text.size() == kDay) text += "T00:00";
@@ -50,7 +50,7 @@ inline constexpr Timestamp kLastEventTime = std::chrono::sys_days{std::chrono::y
   const std::string_view offset = given.substr(zone);
   const std::optional<Timestamp> time =
       parse_time(text.append(offset.empty() ? "Z" : offset).append(offset.size() == 3 ? ":00" : ""));
-  return time ? std::optional(WrittenTime{*time, offset.empty()}) : std::nullopt;
+  return time ? std::optional(ParsedColumnTime{*time, offset.empty()}) : std::nullopt;
 }
 
 }  // namespace waybill::logs

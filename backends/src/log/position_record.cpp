@@ -17,7 +17,7 @@ constexpr std::string_view kDeletePosition = "DELETE FROM waybill_log_position W
 /// In a Galera cluster, DDL aborts the statements that use its table. So does another source's CREATE TABLE IF NOT
 /// EXISTS, even if it creates nothing. Each statement here is a transaction of its own, and can be repeated.
 template <class Work>
-auto repeating_conflicts(const remote::Connection& connection, const Work& work) {
+auto retry_on_cluster_conflict(const remote::Connection& connection, const Work& work) {
   constexpr int kMostTries = 10;
   for (int tries = 1;; ++tries) {
     try {
@@ -50,7 +50,7 @@ std::map<std::string, std::string> PositionRecord::rows() {
     for (const backends::Query row(statements.get(kReadPositions)); row->next();)
       all.emplace(row->text(0), row->text(1));
   };
-  backends::tolerating({ErrorCode::denied}, [&] { repeating_conflicts(connection_, read_all); });
+  backends::tolerating({ErrorCode::denied}, [&] { retry_on_cluster_conflict(connection_, read_all); });
   return all;
 }
 
@@ -83,7 +83,7 @@ std::string PositionRecord::write(LogPosition position) {
   if (is_in_database()) {
     if (std::string refusal = write_row(text); !refusal.empty()) return refusal;
   } else {
-    backends::DraftFile draft({.path = file_, .replace = true});
+    backends::AtomicFileWriter draft({.path = file_, .replace = true});
     draft.write(text);
     draft.publish();
   }
@@ -103,7 +103,7 @@ std::string PositionRecord::write_row(const std::string& text) try {
     });
     lacks_table_ = false;
   }
-  const std::size_t changed = repeating_conflicts(connection_, [&] {
+  const std::size_t changed = retry_on_cluster_conflict(connection_, [&] {
     return text_ ? statements.get(sql_.update).add(text, slot_, *text_).run()
                  : statements.get(sql_.insert).add(text, slot_).run();
   });
@@ -120,12 +120,12 @@ std::string PositionRecord::forget() {
   if (!read()) return {};
   if (!is_in_database()) return std::filesystem::remove(file_) ? "the file " + file_ : "";
   connection_.require_writable();
-  repeating_conflicts(connection_, [&] { connection_.statements().get(kDeletePosition).add(slot_).run(); });
+  retry_on_cluster_conflict(connection_, [&] { connection_.statements().get(kDeletePosition).add(slot_).run(); });
   return "its row in waybill_log_position";
 }
 
 // The level is `ok`, because a source also works without the record.
-Finding finding_without_record(const std::string& why) {
+Finding missing_record_finding(const std::string& why) {
   return {Finding::Level::ok,
           "log-record",
           "the table waybill_log_position is not created, since " + why +
@@ -133,7 +133,7 @@ Finding finding_without_record(const std::string& why) {
           {}};
 }
 
-std::vector<std::pair<std::string, std::string>> position_facts(
+std::vector<std::pair<std::string, std::string>> describe_position(
     PositionRecord& record, const std::string& stored, const std::function<std::string(const std::string&)>& place_of) {
   const std::optional<LogPosition> recorded = record.read();
   const LogPosition position = stored.empty() ? recorded.value_or(LogPosition{}) : LogPosition::parse(stored);

@@ -56,11 +56,11 @@ class PositionRecord {
   bool lacks_table_{false};
 };
 
-[[nodiscard]] Finding finding_without_record(const std::string& why);
+[[nodiscard]] Finding missing_record_finding(const std::string& why);
 
 /// Returns what IChangeLog::describe() says on all servers. `stored` is the position of the caller's store, or empty.
 /// `place_of` puts LogPosition::at into the server's own words.
-[[nodiscard]] std::vector<std::pair<std::string, std::string>> position_facts(
+[[nodiscard]] std::vector<std::pair<std::string, std::string>> describe_position(
     PositionRecord& record, const std::string& stored, const std::function<std::string(const std::string&)>& place_of);
 
 }  // namespace waybill::logs

@@ -31,10 +31,10 @@ void for_each_table(LogTables& tables, std::span<const std::string> texts,
     std::string_view facts = detail::cut_word(words);
     facts = facts.substr(0, facts.find(LogRow::kHome));
     const std::string_view fingerprint = detail::cut_word(facts, '/');
-    const std::string name = value_of_word(detail::cut_word(words)).value_or("");
+    const std::string name = decode_word(detail::cut_word(words)).value_or("");
     by_table[name].push_back({index, fingerprint, words, facts});
   }
-  const std::vector<std::string> present = tables.matching();
+  const std::vector<std::string> present = tables.matching_table_names();
   for (auto& [name, references] : by_table) {
     const std::string now = tables.current_name_of(name);
     if (!std::binary_search(present.begin(), present.end(), now)) continue;
@@ -58,7 +58,7 @@ class KeyedStatement {
     std::vector<std::string> places;
     for (const std::string& name : table.key()) {
       names.push_back(driver.dialect->quoted(name));
-      places.push_back(table.server().parameter_like(*table.facts().column(name)));
+      places.push_back(table.server().typed_parameter_sql(*table.facts().column(name)));
     }
     const std::vector<std::string> rows(references.size(), "(" + backends::list_of(places) + ")");
     statement_ = driver.prepare(sql_prefix + " WHERE (" + backends::list_of(names) + ") IN (" +
@@ -66,7 +66,7 @@ class KeyedStatement {
     for (Reference one : references)
       for (const std::string& name : table.key())
         parameters_.push_back(
-            table.as_parameter(*table.facts().column(name), value_of_word(detail::cut_word(one.key)).value_or("")));
+            table.as_parameter(*table.facts().column(name), decode_word(detail::cut_word(one.key)).value_or("")));
     for (const std::string& one : parameters_) statement_->add(one);
   }
 
@@ -87,7 +87,7 @@ using FoundRows = std::map<std::string, FoundRow, std::less<>>;
 /// Returns a SELECT without a WHERE clause, for read_rows_by_key(). Unless `filters` is set, each row counts as wanted.
 std::string select_for_lookup(LogTable& table, bool filters) {
   const std::string condition = !filters || table.condition().empty() ? "1 = 1" : table.condition();
-  const std::string_view file = table.server().file_of_row;
+  const std::string_view file = table.server().row_file_expression;
   return table.select(std::array<LogTable::SortTerm, 2>{
       {{"CASE WHEN " + condition + " THEN 1 ELSE 0 END", {}}, {file.empty() ? "NULL" : std::string(file), {}}}});
 }
@@ -106,7 +106,7 @@ FoundRows read_rows_by_key(backends::Statement& statement, LogTable& table) {
     const MappedRow row = table.row_of(values, std::nullopt, {});
     const RowLookupResult lookup{RowState{values.end()[-2] == "1", row.due}, texts.back().value_or("")};
     found.insert({table.key_as_words(values),
-                  {lookup, detail::hex_digits(row.mark.fingerprint), sample_of(table, values, row)}});
+                  {lookup, detail::hex_digits(row.ranked_fingerprint.fingerprint), sample_of(table, values, row)}});
   }
   return found;
 }
@@ -146,7 +146,7 @@ bool resolve_found_references(LogTable& table, References& references, std::stri
 }
 
 /// Returns the references whose rows are as they were read. A key may have been used again, as after TRUNCATE.
-References unchanged(LogTable& table, References references, std::string_view end = {}) {
+References unchanged_references(LogTable& table, References references, std::string_view end = {}) {
   if (references.empty()) return references;
   const auto found = find_rows(table, references, end);
   std::erase_if(references, [&](const Reference& one) {
@@ -163,9 +163,9 @@ std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& t
   remote::Transaction transaction(connection);
   std::optional<remote::ShortLockWait> short_wait;
   server.guard_deletion != nullptr ? server.guard_deletion(connection) : void(short_wait.emplace(connection));
-  const References free = unchanged(table, references, server.unless_locked);
+  const References free = unchanged_references(table, references, server.skip_locked_clause);
   if (!free.empty()) (*KeyedStatement(table, "DELETE FROM " + table.quoted_name(), free)).run();
-  transaction.commit_or_fail();
+  transaction.commit_or_throw_storage_error();
   return free.size();
 } catch (const StorageError& error) {
   if (error.code() != ErrorCode::busy) throw;
@@ -177,16 +177,16 @@ std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& t
 std::string reference_to(const std::string& source, const std::optional<DelayedRow>& delayed, const LogTable& table,
                          std::span<const Value> values, const MappedRow& row) {
   const std::string home = row.row.home.empty() ? "" : LogRow::kHome + row.row.home;
-  std::string fingerprint = detail::hex_digits(row.mark.fingerprint);
+  std::string fingerprint = detail::hex_digits(row.ranked_fingerprint.fingerprint);
   if (delayed)
     for (const Timestamp time : {delayed->due, delayed->written})
       fingerprint += '/' + std::to_string(microseconds_of(time));
   // The home is put at a place where earlier releases can still parse the reference.
   return source + (delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
-         word_of(table.name()) + ' ' + table.key_as_words(values);
+         encode_word(table.name()) + ' ' + table.key_as_words(values);
 }
 
-void add_file(std::string& reference, std::string_view file) {
+void add_file_to_reference(std::string& reference, std::string_view file) {
   const std::size_t fingerprint = reference.find(LogRow::kDelayed) + std::string_view(LogRow::kDelayed).size();
   if (!file.empty()) reference.insert(reference.find_first_of(" %", fingerprint), '/' + std::string(file));
 }
@@ -209,10 +209,13 @@ std::vector<RowLookupResult> look_up_rows(LogTables& tables, std::span<const std
     const LogTable::Server& server = table.server();
     backends::tolerating({ErrorCode::denied}, [&] {
       if (!resolve_found_references(table, missing, {}, lookups) || missing.empty()) return;
-      if (!server.awaiting_commit.empty() && !resolve_found_references(table, missing, server.awaiting_commit, lookups))
+      if (!server.await_commit_clause.empty() &&
+          !resolve_found_references(table, missing, server.await_commit_clause, lookups))
         return;
       const std::string name = table.quoted_name();
-      if (!server.hides_rows.empty() && first_integer(table.statements().get(server.hides_rows).add(name)) != 0) return;
+      if (!server.row_security_query.empty() &&
+          first_integer(table.statements().get(server.row_security_query).add(name)) != 0)
+        return;
       for (const Reference& one : missing) lookups[one.index] = missing_row(tables.current_name_of(table.name()), one);
     });
   });
@@ -243,7 +246,7 @@ void erase_rows(remote::Connection& connection, LogTables& tables, std::span<con
   Duration waited{0};
   std::size_t left = 0;
   for_each_table(tables, references, [&](LogTable& table, References asked) {
-    const References rows = unchanged(table, std::move(asked));
+    const References rows = unchanged_references(table, std::move(asked));
     left += rows.size();
     if (rows.empty() || waited >= kLongestWait) return;
     const std::optional<std::size_t> together = try_erase(connection, table, rows);

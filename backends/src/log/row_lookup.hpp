@@ -15,20 +15,20 @@ namespace waybill::logs {
 struct DelayedRow {
   Timestamp due{};
   Timestamp written{};  ///< The time of its commit, or at which it was read from the table.
-  std::string file{};   ///< As LogTable::Server::file_of_row, or empty if the row was not seen in the table.
+  std::string file{};   ///< As LogTable::Server::row_file_expression, or empty if the row was not seen in the table.
 };
 
 /// Returns the text of the field LogRow::kReference.
 [[nodiscard]] std::string reference_to(const std::string& source, const std::optional<DelayedRow>& delayed,
                                        const LogTable& table, std::span<const Value> values, const MappedRow& row);
 /// Adds DelayedRow::file to a reference that has none yet.
-void add_file(std::string& reference, std::string_view file);
+void add_file_to_reference(std::string& reference, std::string_view file);
 
 /// The result of looking up one reference in its table.
 struct RowLookupResult {
   /// It is nullopt if the table can't tell. For a missing row, both `is_gone` and `is_wanted` are true.
   std::optional<RowState> state{};
-  std::string file{};     ///< Where the row is stored now, as LogTable::Server::file_of_row.
+  std::string file{};     ///< Where the row is stored now, as LogTable::Server::row_file_expression.
   DelayedRow recorded{};  ///< The values from the reference.
   // The next two are set only for a missing row.
   std::string table{};  ///< The table's current name in LogTables.

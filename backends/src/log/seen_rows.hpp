@@ -22,7 +22,7 @@ struct RankedFingerprint {
 };
 
 /// Keeps the number of rows and the sum of their fingerprints for up to 32 ranges of ranks. Newer ranges are smaller.
-class SeenRows {
+class ReadRowsSummary {
  public:
   class Comparison;
 
@@ -45,11 +45,11 @@ class SeenRows {
   }
 
   /// Returns an empty summary if the text is empty, or its ranges are out of order.
-  [[nodiscard]] static SeenRows parse(std::string_view words) {
+  [[nodiscard]] static ReadRowsSummary parse(std::string_view words) {
     const auto number = [](std::string_view& text, char end, int base = 10) {
       return detail::parse_number<std::uint64_t>(detail::cut_word(text, end), base).value_or(0);
     };
-    SeenRows seen;
+    ReadRowsSummary seen;
     seen.lowest_rank_ = number(words, ' ');
     while (!words.empty()) {
       const Range range{number(words, ':'), {number(words, ':'), number(words, ' ', 16)}};
@@ -61,7 +61,7 @@ class SeenRows {
 
  private:
   static constexpr std::uint64_t kMinRowsPerRange = 128;
-  static constexpr std::size_t kMostRanges = 32;
+  static constexpr std::size_t kMaxRankRanges = 32;
 
   struct RowCountAndSum {
     std::uint64_t count{0};
@@ -84,7 +84,7 @@ class SeenRows {
   /// Appends an empty range. At the limit, it first merges the two neighbours that are smallest relative to the number
   /// of newer rows.
   void begin_range() {
-    if (ranges_.size() >= kMostRanges) {
+    if (ranges_.size() >= kMaxRankRanges) {
       std::pair<double, std::size_t> best{1e300, 0};
       std::uint64_t behind = kMinRowsPerRange;
       for (std::size_t at = ranges_.size() - 1; at > 0; behind += ranges_[at--].tally.count) {
@@ -104,9 +104,9 @@ class SeenRows {
 };
 
 /// Compares a table with the summary. Call count() for every row first; may_be_missed() then tells which rows to send.
-class SeenRows::Comparison {
+class ReadRowsSummary::Comparison {
  public:
-  explicit Comparison(SeenRows seen)
+  explicit Comparison(ReadRowsSummary seen)
       : seen_(std::move(seen)), event_row_tallies_(seen_.ranges_.size()), all_row_tallies_(seen_.ranges_.size()) {}
 
   /// A row that is finished or filtered out now may have been an event when it was read. So each range is added up both
@@ -125,8 +125,8 @@ class SeenRows::Comparison {
   }
 
   /// Returns the summary without the rows of the ranges that are to be read again.
-  [[nodiscard]] SeenRows confirmed() const {
-    SeenRows rest = seen_;
+  [[nodiscard]] ReadRowsSummary confirmed() const {
+    ReadRowsSummary rest = seen_;
     for (std::size_t range = 0; range < all_row_tallies_.size(); ++range)
       if (differs(range)) rest.ranges_[range].tally = {};
     return rest;
@@ -139,7 +139,7 @@ class SeenRows::Comparison {
            seen_.ranges_[range].tally != all_row_tallies_[range];
   }
 
-  SeenRows seen_;
+  ReadRowsSummary seen_;
   std::vector<RowCountAndSum> event_row_tallies_;
   std::vector<RowCountAndSum> all_row_tallies_;
 };

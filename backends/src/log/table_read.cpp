@@ -11,7 +11,7 @@
 
 namespace waybill::logs {
 
-void refuse_gap(const std::string& gap, const std::string& table, const std::string& onward) {
+void throw_unfillable_gap(const std::string& gap, const std::string& table, const std::string& onward) {
   const std::string seek = "`waybill consume URL --store STORE --seek ";
   throw StorageError(ErrorCode::schema, gap + ", and the missed rows of " + table +
                                             " can't be told from those that were there before the source began. To "
@@ -35,24 +35,24 @@ TableRead::TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position
 
 TableRead::~TableRead() {
   // Without the shutdown, the client library would fetch all remaining rows before it closes the query.
-  if (first_row_.valid() || rows_) (void)::shutdown(socket_.get(), SHUT_RDWR);
+  if (first_fetch_.valid() || rows_) (void)::shutdown(socket_.get(), SHUT_RDWR);
 }
 
-bool TableRead::step(const Take& take) {
+bool TableRead::step(const RowConsumer& take) {
   if (table_index_ == table_names_.size()) {
     if (!std::exchange(is_comparing_, false)) return false;
     position_.seen = comparison_->confirmed();
     table_index_ = 0;
   }
-  if (!first_row_.valid() && !rows_) {
+  if (!first_fetch_.valid() && !rows_) {
     open_table();
-    if (!first_row_.valid()) ++table_index_;
+    if (!first_fetch_.valid()) ++table_index_;
   } else if (!fetch()) {
     rows_.reset();
     ++table_index_;
   } else if (is_comparing_) {
     const MappedRow row = table_->row_of(values_, std::nullopt, {});
-    if (!is_below_floor(row)) comparison_->count(row.mark, table_->is_event(values_));
+    if (!is_below_floor(row)) comparison_->count(row.ranked_fingerprint, table_->is_event(values_));
   } else {
     emit_current_row(take);
   }
@@ -62,12 +62,12 @@ bool TableRead::step(const Take& take) {
 // resume_token_ consists of the table's name, the signature of its order, and the last row's values of the sort terms.
 void TableRead::open_table() {
   std::string_view after = resume_token_;
-  const std::string last_table = value_of_word(detail::cut_word(after)).value_or("");
-  is_joining_ = position_.unread.contains(table_names_[table_index_]);
-  wants_all_rows_ =
-      (position_.reads_existing && !position_.fills_gap) ||
-      (is_joining_ && (read_options_.wants_existing || tables_.is_listed_in("own_tables", table_names_[table_index_])));
-  if (is_comparing_ ? is_joining_ : table_names_[table_index_] < last_table) return;
+  const std::string last_table = decode_word(detail::cut_word(after)).value_or("");
+  is_newly_followed_table_ = position_.unread.contains(table_names_[table_index_]);
+  wants_all_rows_ = (position_.reads_existing && !position_.fills_gap) ||
+                    (is_newly_followed_table_ &&
+                     (read_options_.wants_existing || tables_.is_listed_in("own_tables", table_names_[table_index_])));
+  if (is_comparing_ ? is_newly_followed_table_ : table_names_[table_index_] < last_table) return;
   table_.emplace(tables_.at(table_names_[table_index_]));
   parameters_.clear();
   std::string sql;
@@ -86,12 +86,13 @@ void TableRead::open_table() {
     sql = table_->select(order_.terms) + " WHERE " + backends::list_of(conditions, " AND ") + " ORDER BY " +
           backends::list_of(terms);
   }
-  first_row_ = detail::start_async(is_concurrent_with_log() ? std::launch::async : std::launch::deferred, [this, sql] {
-    statement_ = snapshot_.connection->statements().driver().prepare(sql);
-    for (const std::optional<std::string>& one : parameters_) statement_->add(one);
-    rows_.emplace(statement_->streamed());
-    return statement_->next();
-  });
+  first_fetch_ =
+      detail::start_async(is_concurrent_with_log() ? std::launch::async : std::launch::deferred, [this, sql] {
+        statement_ = snapshot_.connection->statements().driver().prepare(sql);
+        for (const std::optional<std::string>& one : parameters_) statement_->add(one);
+        rows_.emplace(statement_->streamed());
+        return statement_->next();
+      });
 }
 
 // Returns the condition for rows that sort after the saved one. A row does so if its first term is greater, or if that
@@ -100,12 +101,12 @@ std::string TableRead::condition_after(std::string_view words) {
   const bool nulls_first = table_->server().sorts_nulls_first;
   std::string sql;
   for (const auto& [value, column] : order_.terms) {
-    const std::optional<std::string> last = value_of_word(detail::cut_word(words));
+    const std::optional<std::string> last = decode_word(detail::cut_word(words));
     if (!last) {
       sql += "(" + (nulls_first ? value + " IS NOT NULL OR " : "") + value + " IS NULL AND ";
       continue;
     }
-    const std::string parameter = table_->server().parameter_like(column);
+    const std::string parameter = table_->server().typed_parameter_sql(column);
     parameters_.insert(parameters_.end(), 2, table_->as_parameter(column, *last));
     sql += "(" + (column.nullable && !nulls_first ? value + " IS NULL OR " : "");
     sql.append(value).append(" > ").append(parameter).append(" OR ");
@@ -115,7 +116,7 @@ std::string TableRead::condition_after(std::string_view words) {
 }
 
 bool TableRead::fetch() {
-  if (!(first_row_.valid() ? first_row_.get() : statement_->next())) return false;
+  if (!(first_fetch_.valid() ? first_fetch_.get() : statement_->next())) return false;
   values_.clear();
   for (int column = 0; column < statement_->columns(); ++column)
     values_.push_back(statement_->is_null(column) ? Value{} : statement_->text(column));
@@ -124,31 +125,31 @@ bool TableRead::fetch() {
 
 // Returns whether the row was skipped on purpose. If the server itself selects the rows of the gap, no floor applies.
 bool TableRead::is_below_floor(const MappedRow& row) {
-  const auto floor = position_.floors.find(table_names_[table_index_]);
-  if (wants_all_rows_ || !read_options_.condition.empty() || floor == position_.floors.end()) return false;
-  if (floor->second != kUnknownFloor && row.serial >= floor->second) return false;
+  const auto floor = position_.skip_floors.find(table_names_[table_index_]);
+  if (wants_all_rows_ || !read_options_.condition.empty() || floor == position_.skip_floors.end()) return false;
+  if (floor->second != kUnknownFloor && row.order_value >= floor->second) return false;
   // If a row below the floor was created after the floor was set, the keys do not rise, and the floor is useless. One
   // second allows for a rounded NOW(). A time in the future only shows a wrong time zone.
-  const auto set_at = position_.floor_times.find(table_names_[table_index_]);
-  if (set_at != position_.floor_times.end() && row.created > time_of(set_at->second) + std::chrono::seconds{1} &&
+  const auto set_at = position_.skip_floor_micros.find(table_names_[table_index_]);
+  if (set_at != position_.skip_floor_micros.end() && row.created > time_of(set_at->second) + std::chrono::seconds{1} &&
       row.created < SystemClock{}.now() + std::chrono::minutes{1})
-    refuse_gap("the log has a gap", tables_.qualified(table_names_[table_index_]), "end");
+    throw_unfillable_gap("the log has a gap", tables_.qualified(table_names_[table_index_]), "end");
   return true;
 }
 
 // In a position without floors, the first row that was ever read serves as the floor.
-bool TableRead::was_read(RankedFingerprint row) const {
-  if (!comparison_ || is_joining_) return false;
-  if (comparison_->is_older(row)) return !read_options_.wants_existing && position_.floors.empty();
+bool TableRead::was_read_before(RankedFingerprint row) const {
+  if (!comparison_ || is_newly_followed_table_) return false;
+  if (comparison_->is_older(row)) return !read_options_.wants_existing && position_.skip_floors.empty();
   return !comparison_->may_be_missed(row);
 }
 
-void TableRead::emit_current_row(const Take& take) {
+void TableRead::emit_current_row(const RowConsumer& take) {
   MappedRow row = table_->row_of(values_, std::nullopt, position_.generation);
-  if (is_below_floor(row) || was_read(row.mark)) return;
+  if (is_below_floor(row) || was_read_before(row.ranked_fingerprint)) return;
   if (row.created && *row.created < position_.not_before) return;
-  resume_token_ = word_of(table_names_[table_index_]) + ' ' + order_.signature;
-  for (const Value& value : std::span(values_).last(order_.terms.size())) resume_token_ += ' ' + word_of(value);
+  resume_token_ = encode_word(table_names_[table_index_]) + ' ' + order_.signature;
+  for (const Value& value : std::span(values_).last(order_.terms.size())) resume_token_ += ' ' + encode_word(value);
   ++emitted_row_count_;
   take(*table_, values_, std::move(row));
 }

@@ -12,7 +12,7 @@ namespace waybill::logs {
 
 /// Throws the error for a gap in which the table's missed rows can't be told from rows that were skipped on purpose.
 /// `onward` is the place that the message suggests for --seek.
-[[noreturn]] void refuse_gap(const std::string& gap, const std::string& table, const std::string& onward);
+[[noreturn]] void throw_unfillable_gap(const std::string& gap, const std::string& table, const std::string& onward);
 
 /// One pass over the followed tables in a consistent snapshot. Thread-confined. Throws StorageError.
 ///
@@ -33,20 +33,20 @@ class TableRead {
     bool wants_existing{true};           ///< The source does not skip existing rows.
     bool is_concurrent_with_log{false};  ///< The log is read meanwhile, so a thread waits while the server sorts.
   };
-  using Take = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
+  using RowConsumer = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
-  /// It changes `position.seen` as SeenRows::Comparison::confirmed() does.
+  /// It changes `position.seen` as ReadRowsSummary::Comparison::confirmed() does.
   TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, ReadOptions choice);
   ~TableRead();
   TableRead(const TableRead&) = delete;
   TableRead& operator=(const TableRead&) = delete;
 
   /// Begins a query, or fetches one row and passes it on if it is wanted. Returns false at the end.
-  bool step(const Take& take);
+  bool step(const RowConsumer& take);
   [[nodiscard]] bool is_concurrent_with_log() const noexcept { return read_options_.is_concurrent_with_log; }
   /// Returns whether step() would block because that thread has not got the first row yet.
   [[nodiscard]] bool is_waiting() const {
-    return first_row_.valid() && first_row_.wait_for(Duration{0}) == std::future_status::timeout;
+    return first_fetch_.valid() && first_fetch_.wait_for(Duration{0}) == std::future_status::timeout;
   }
   [[nodiscard]] const std::vector<std::string>& names() const noexcept { return table_names_; }
   /// Returns the text for LogPosition::after.
@@ -57,10 +57,10 @@ class TableRead {
  private:
   void open_table();
   [[nodiscard]] bool is_below_floor(const MappedRow& row);
-  [[nodiscard]] bool was_read(RankedFingerprint row) const;
+  [[nodiscard]] bool was_read_before(RankedFingerprint row) const;
   [[nodiscard]] std::string condition_after(std::string_view words);
   [[nodiscard]] bool fetch();
-  void emit_current_row(const Take& take);
+  void emit_current_row(const RowConsumer& take);
 
   const Snapshot snapshot_;
   const backends::FileDescriptor socket_;  ///< A duplicate, since the library closes its own after an error.
@@ -68,12 +68,12 @@ class TableRead {
   LogPosition& position_;
   const ReadOptions read_options_;
   std::vector<std::string> table_names_;
-  std::optional<SeenRows::Comparison> comparison_;
+  std::optional<ReadRowsSummary::Comparison> comparison_;
   bool is_comparing_{false};    ///< This is the first of the two reads, which only fills comparison_.
   std::size_t table_index_{0};  ///< The index of the current table in table_names_.
   std::optional<LogTable> table_;
-  bool is_joining_{false};      ///< The current table is in LogPosition::unread.
-  bool wants_all_rows_{false};  ///< All rows of the current table are wanted, not only those of a gap.
+  bool is_newly_followed_table_{false};  ///< The current table is in LogPosition::unread.
+  bool wants_all_rows_{false};           ///< All rows of the current table are wanted, not only those of a gap.
   LogTable::Order order_;
   std::vector<std::optional<std::string>> parameters_;
   std::unique_ptr<backends::Statement> statement_;
@@ -82,7 +82,7 @@ class TableRead {
   std::string resume_token_;
   std::uint64_t emitted_row_count_{0};
   /// Its thread uses the query until it is ready. It is the last member, so that it is destroyed first.
-  std::future<bool> first_row_;
+  std::future<bool> first_fetch_;
 };
 
 }  // namespace waybill::logs

@@ -18,16 +18,16 @@ namespace id_blocks {
 
 using TimedId = std::pair<Timestamp, std::int64_t>;
 
-inline constexpr std::int64_t kLastPlace = 63;
+inline constexpr std::int64_t kLastIndexInBlock = 63;
 
-[[nodiscard]] inline std::int64_t& id_in(std::int64_t& key) { return key; }
-[[nodiscard]] inline std::int64_t& id_in(TimedId& key) { return key.second; }
+[[nodiscard]] inline std::int64_t& id_of_key(std::int64_t& key) { return key; }
+[[nodiscard]] inline std::int64_t& id_of_key(TimedId& key) { return key.second; }
 
 /// Returns the first key of the block of 64 that contains `key`, and the index of `key` within that block.
 template <class Key>
 [[nodiscard]] std::pair<Key, int> locate(Key key) {
-  const auto place = static_cast<int>(id_in(key) & kLastPlace);
-  id_in(key) -= place;
+  const auto place = static_cast<int>(id_of_key(key) & kLastIndexInBlock);
+  id_of_key(key) -= place;
   return {key, place};
 }
 
@@ -56,33 +56,33 @@ class Set {
 
     Key operator*() const {
       Key key = block_->first;
-      id_in(key) += place_;
+      id_of_key(key) += index_in_block_;
       return key;
     }
     Iterator& operator++() {
-      seek_next_id_from(place_ + 1);
+      seek_next_id_from(index_in_block_ + 1);
       return *this;
     }
     Iterator& operator--() {
-      std::uint64_t before = place_ == 0 ? 0 : block_->second & ~(~std::uint64_t{0} << place_);
+      std::uint64_t before = index_in_block_ == 0 ? 0 : block_->second & ~(~std::uint64_t{0} << index_in_block_);
       if (before == 0) before = (--block_)->second;
-      place_ = static_cast<int>(kLastPlace) - std::countl_zero(before);
+      index_in_block_ = static_cast<int>(kLastIndexInBlock) - std::countl_zero(before);
       return *this;
     }
     bool operator==(const Iterator&) const = default;
 
    private:
     void seek_next_id_from(int place) {
-      for (place_ = 0; block_ != blocks_->end(); ++block_, place = 0)
-        if (const std::uint64_t rest = place > kLastPlace ? 0 : block_->second >> place; rest != 0) {
-          place_ = place + std::countr_zero(rest);
+      for (index_in_block_ = 0; block_ != blocks_->end(); ++block_, place = 0)
+        if (const std::uint64_t rest = place > kLastIndexInBlock ? 0 : block_->second >> place; rest != 0) {
+          index_in_block_ = place + std::countr_zero(rest);
           return;
         }
     }
 
     const Blocks* blocks_{nullptr};
     typename Blocks::const_iterator block_{};
-    int place_{0};
+    int index_in_block_{0};
   };
 
   /// Returns false if the key was there already.
@@ -115,13 +115,13 @@ class Set {
   [[nodiscard]] Iterator end() const { return {blocks_, blocks_.end(), 0}; }
   [[nodiscard]] auto rbegin() const { return std::make_reverse_iterator(end()); }
   [[nodiscard]] auto rend() const { return std::make_reverse_iterator(begin()); }
-  [[nodiscard]] Iterator lower_bound(Key key) const { return first_from(key, 0); }
-  [[nodiscard]] Iterator upper_bound(Key key) const { return first_from(key, 1); }
+  [[nodiscard]] Iterator lower_bound(Key key) const { return seek_from_key(key, 0); }
+  [[nodiscard]] Iterator upper_bound(Key key) const { return seek_from_key(key, 1); }
 
  private:
   [[nodiscard]] static std::uint64_t bit(int place) { return std::uint64_t{1} << place; }
 
-  [[nodiscard]] Iterator first_from(Key key, int skipped) const {
+  [[nodiscard]] Iterator seek_from_key(Key key, int skipped) const {
     const auto [first, place] = locate(key);
     const auto block = blocks_.lower_bound(first);
     return {blocks_, block, block != blocks_.end() && block->first == first ? place + skipped : 0};
@@ -177,7 +177,7 @@ class IdMap {
  private:
   struct Block {
     std::size_t count{0};
-    std::array<std::unique_ptr<Value>, id_blocks::kLastPlace + 1> values{};
+    std::array<std::unique_ptr<Value>, id_blocks::kLastIndexInBlock + 1> values{};
   };
 
   IdSet ids_;

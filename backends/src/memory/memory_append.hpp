@@ -28,7 +28,7 @@ inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_
   const std::size_t total = table.unsettled() + rows.size();
   const bool drops = db.drops_oldest && may_drop;
   const auto places = static_cast<std::size_t>(
-      drops ? backends::buffer_places(max, table.unsettled() - table.waiting().size(), rows.size()) : max);
+      drops ? backends::effective_buffer_capacity(max, table.unsettled() - table.waiting().size(), rows.size()) : max);
   const std::size_t excess = max == 0 || total <= places ? 0 : total - places;
   if (excess != 0 && !drops)
     throw StorageError(ErrorCode::full, "the buffer is full: it holds " + std::to_string(table.unsettled()) +

@@ -19,13 +19,14 @@ class MemoryDropOrder {
   /// Forgets all events.
   void reset(std::vector<RoutePattern> classes) {
     classes_ = std::move(classes);
-    ranks_in_drop_order_ = classes_.empty() ? std::vector<std::size_t>{} : backends::complete_drop_classes(classes_);
+    ranks_in_match_order_ =
+        classes_.empty() ? std::vector<std::size_t>{} : backends::add_default_and_rank_classes(classes_);
     ids_ = std::vector<IdSet>(classes_.size());
   }
 
   void note(const Event& event, bool is_unfinished) {
     const std::string& name = event.topic && !event.topic->empty() ? *event.topic : event.event_type;
-    for (const std::size_t rank : ranks_in_drop_order_)
+    for (const std::size_t rank : ranks_in_match_order_)
       if (classes_[rank].matches(event.publish_channel, name))
         return is_unfinished ? void(ids_[rank].insert(event.id)) : ids_[rank].erase(event.id);
   }
@@ -41,7 +42,7 @@ class MemoryDropOrder {
 
  private:
   std::vector<RoutePattern> classes_;
-  std::vector<std::size_t> ranks_in_drop_order_;
+  std::vector<std::size_t> ranks_in_match_order_;
   std::vector<IdSet> ids_;
 };
 

@@ -71,7 +71,7 @@ namespace waybill::in_memory {
   for (auto id = table.ids().begin(); id != table.ids().end() && ids.size() < limit && finished > 0; ++id) {
     const Event& event = table.at(*id);
     if (is_final(event.publish_status)) --finished;
-    if (is_old(event, before) && !database.subscriptions.need(*id)) ids.push_back(*id);
+    if (is_old(event, before) && !database.subscriptions.is_event_needed(*id)) ids.push_back(*id);
   }
   return ids;
 }

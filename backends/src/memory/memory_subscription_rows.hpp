@@ -17,8 +17,8 @@ struct MemorySubscriptionRows {
     std::map<Id, Timestamp> queued;
     std::map<Id, ISubscriptionTables::Held> held;
     // Two indexes of `held`.
-    std::set<std::pair<Timestamp, Id>> by_time;
-    std::set<std::pair<Id, Id>> by_aggregate;
+    std::set<std::pair<Timestamp, Id>> held_by_due_time;
+    std::set<std::pair<Id, Id>> held_by_aggregate;
   };
   struct StoredSubscription {
     ISubscriptionTables::Row row;
@@ -27,8 +27,8 @@ struct MemorySubscriptionRows {
   };
 
   /// Returns whether a subscription still needs the event.
-  [[nodiscard]] bool need(Id event) const {
-    return std::any_of(listed.begin(), listed.end(), [&](const auto& one) {
+  [[nodiscard]] bool is_event_needed(Id event) const {
+    return std::any_of(subscriptions_by_id.begin(), subscriptions_by_id.end(), [&](const auto& one) {
       const auto own = deliveries.find(one.first);
       return one.second.catching_up || !marks.contains(event) ||
              (own != deliveries.end() && (own->second.queued.contains(event) || own->second.held.contains(event)));
@@ -37,10 +37,10 @@ struct MemorySubscriptionRows {
 
   /// Queues an event that was cancelled, dropped or appended behind a higher id, so that its deliveries follow.
   void note_changed(Id event) {
-    if (!listed.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
+    if (!subscriptions_by_id.empty()) deliveries[ISubscriptionTables::kChanged].queued.try_emplace(event);
   }
 
-  std::map<Id, StoredSubscription> listed;
+  std::map<Id, StoredSubscription> subscriptions_by_id;
   Id last_id{0};
   std::map<Id, std::string> marks;
   std::map<Id, Deliveries> deliveries;

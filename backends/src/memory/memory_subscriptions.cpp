@@ -24,9 +24,9 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   void wait(Duration timeout) override {
     std::unique_lock lock(db_.mutex);
     db_.changed.wait_for(lock, std::min<Duration>(timeout, std::chrono::hours{24}),
-                         [&] { return woken_ || db_.changes != seen_; });
+                         [&] { return woken_ || db_.changes != seen_change_count_; });
     woken_ = false;
-    seen_ = db_.changes;
+    seen_change_count_ = db_.changes;
   }
 
   std::optional<std::int64_t> commits() override {
@@ -59,32 +59,32 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
   std::vector<Row> rows() override {
-    return walk_map<Row>(rows_.listed, {kAll}, [](const auto& one) { return one.second.row; });
+    return walk_map<Row>(rows_.subscriptions_by_id, {kNoLimit}, [](const auto& one) { return one.second.row; });
   }
   Id insert(const Row& row) override {
     const Id id = ++rows_.last_id;
-    rows_.listed[id].row = {id, row.name, row.definition};
+    rows_.subscriptions_by_id[id].row = {id, row.name, row.definition};
     return id;
   }
   void define(Id subscription, const std::string& definition) override {
-    rows_.listed.at(subscription).row.definition = definition;
+    rows_.subscriptions_by_id.at(subscription).row.definition = definition;
   }
   std::optional<std::string> state(Id subscription) override {
-    const auto found = rows_.listed.find(subscription);
-    return found == rows_.listed.end() ? std::nullopt : std::optional(found->second.state);
+    const auto found = rows_.subscriptions_by_id.find(subscription);
+    return found == rows_.subscriptions_by_id.end() ? std::nullopt : std::optional(found->second.state);
   }
   void set_state(Id subscription, const std::string& state, bool catching_up) override {
-    const auto found = rows_.listed.find(subscription);
-    if (found == rows_.listed.end()) return;
+    const auto found = rows_.subscriptions_by_id.find(subscription);
+    if (found == rows_.subscriptions_by_id.end()) return;
     found->second.state = state;
     found->second.catching_up = catching_up;
   }
-  void erase(Id subscription) override { rows_.listed.erase(subscription); }
+  void erase(Id subscription) override { rows_.subscriptions_by_id.erase(subscription); }
   std::vector<std::pair<Id, Timestamp>> next_times() override {
     std::vector<std::pair<Id, Timestamp>> times;
     for (const auto& [id, own] : rows_.deliveries) {
       if (!own.queued.empty()) times.emplace_back(id, Timestamp{});
-      if (!own.by_time.empty()) times.emplace_back(id, own.by_time.begin()->first);
+      if (!own.held_by_due_time.empty()) times.emplace_back(id, own.held_by_due_time.begin()->first);
     }
     return times;
   }
@@ -179,15 +179,16 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   std::vector<Held> held_by_time(Id subscription, Timestamp until, std::size_t limit) override {
     std::vector<Held> found;
     const auto& own = deliveries_of(subscription);
-    for (auto one = own.by_time.begin(); one != own.by_time.end() && one->first <= until && found.size() < limit; ++one)
+    for (auto one = own.held_by_due_time.begin();
+         one != own.held_by_due_time.end() && one->first <= until && found.size() < limit; ++one)
       found.push_back(own.held.at(one->second));
     return found;
   }
   std::vector<Held> held_of(Id subscription, Id aggregate, DeadHead dead, std::size_t limit) override {
     std::vector<Held> found;
     const auto& own = deliveries_of(subscription);
-    for (auto one = own.by_aggregate.lower_bound({aggregate, std::numeric_limits<Id>::min()});
-         one != own.by_aggregate.end() && one->first == aggregate && found.size() < limit; ++one)
+    for (auto one = own.held_by_aggregate.lower_bound({aggregate, std::numeric_limits<Id>::min()});
+         one != own.held_by_aggregate.end() && one->first == aggregate && found.size() < limit; ++one)
       if (const Held& row = own.held.at(one->second); !row.dead || dead == DeadHead::block) found.push_back(row);
     return found;
   }
@@ -202,8 +203,8 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     for (const Held& row : rows) {
       erase_held(subscription, std::span(&row.event, 1));
       own.held.emplace(row.event, row);
-      own.by_aggregate.emplace(row.aggregate, row.event);
-      if (row.due != Held::kNever) own.by_time.emplace(row.due, row.event);
+      own.held_by_aggregate.emplace(row.aggregate, row.event);
+      if (row.due != Held::kNever) own.held_by_due_time.emplace(row.due, row.event);
     }
   }
   void erase_held(Id subscription, IdList events) override {
@@ -211,19 +212,19 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     for (const Id event : events) {
       const auto found = own.held.find(event);
       if (found == own.held.end()) continue;
-      own.by_aggregate.erase({found->second.aggregate, event});
-      own.by_time.erase({found->second.due, event});
+      own.held_by_aggregate.erase({found->second.aggregate, event});
+      own.held_by_due_time.erase({found->second.due, event});
       own.held.erase(found);
     }
   }
   void free_held(Id subscription, Timestamp now) override {
-    std::vector<Held> rows = held(subscription, {kAll});
+    std::vector<Held> rows = held(subscription, {kNoLimit});
     std::erase_if(rows, [](const Held& row) { return row.dead || row.due != Held::kNever; });
     for (Held& row : rows) row.due = now;
     put_held(subscription, rows);
   }
   std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) override {
-    std::vector<Held> rows = held_by_time(subscription, Held::kNever, kAll);
+    std::vector<Held> rows = held_by_time(subscription, Held::kNever, kNoLimit);
     std::erase_if(rows, [&](const Held& row) { return row.changed <= ahead; });
     for (Held& row : rows) row.due -= std::exchange(row.changed, now) - now;
     put_held(subscription, rows);
@@ -231,7 +232,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   }
 
  private:
-  static constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
+  static constexpr std::size_t kNoLimit = std::numeric_limits<std::size_t>::max();
 
   [[nodiscard]] MemorySubscriptionRows::Deliveries& deliveries_of(Id subscription) {
     return rows_.deliveries[subscription];
@@ -262,7 +263,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
   MemoryDatabase& db_;
   MemorySubscriptionRows& rows_;
   bool& woken_;
-  std::uint64_t seen_{0};
+  std::uint64_t seen_change_count_{0};
 };
 
 }  // namespace

@@ -22,7 +22,8 @@ class MemoryTable {
   /// An event keeps its address for as long as its row exists, in the table or outside.
   struct Row {
     Event event;
-    Aggregates::value_type* aggregate{nullptr};  ///< The entry of unsettled_ that has the event, if one has.
+    Aggregates::value_type* aggregate{
+        nullptr};  ///< The entry of unfinished_by_aggregate_ that has the event, if one has.
   };
 
   void insert(std::unique_ptr<Row> row) {
@@ -123,7 +124,7 @@ class MemoryTable {
 
  private:
   template <class Key>
-  static void put(id_blocks::Set<Key>& set, std::type_identity_t<Key> key, bool present) {
+  static void set_membership(id_blocks::Set<Key>& set, std::type_identity_t<Key> key, bool present) {
     if (present)
       set.insert(key);
     else
@@ -142,20 +143,20 @@ class MemoryTable {
     switch (event.publish_status) {
       case Status::pending:
         if (event.next_retry_time)
-          put(scheduled_, {*event.next_retry_time, event.id}, present);
+          set_membership(scheduled_, {*event.next_retry_time, event.id}, present);
         else
-          put(fresh_, event.id, present);
-        put(waiting_, event.id, present);
+          set_membership(fresh_, event.id, present);
+        set_membership(waiting_, event.id, present);
         break;
       case Status::failed:
         if (is_dead(event))
-          put(dead_, event.id, present);
+          set_membership(dead_, event.id, present);
         else
-          put(retries_, {*event.next_retry_time, event.id}, present);
-        put(waiting_, event.id, present);
+          set_membership(retries_, {*event.next_retry_time, event.id}, present);
+        set_membership(waiting_, event.id, present);
         break;
       case Status::in_progress:
-        put(leases_, {event.lock_until.value(), event.id}, present);
+        set_membership(leases_, {event.lock_until.value(), event.id}, present);
         break;
       case Status::succeeded:
       case Status::cancelled:
@@ -167,23 +168,25 @@ class MemoryTable {
     const Event& event = row.event;
     if (row.aggregate == nullptr && !is_unsettled) return;
     if (row.aggregate == nullptr) {
-      key_.assign(event.aggregate_type).append(1, '\0').append(event.aggregate_id);  // Neither may hold a NUL.
-      row.aggregate = &*unsettled_.try_emplace(key_).first;
+      aggregate_key_scratch_.assign(event.aggregate_type)
+          .append(1, '\0')
+          .append(event.aggregate_id);  // Neither may hold a NUL.
+      row.aggregate = &*unfinished_by_aggregate_.try_emplace(aggregate_key_scratch_).first;
     }
     drop_order_.note(event, is_unsettled);
     auto& [key, ids] = *row.aggregate;
-    put(ids, event.id, is_unsettled);
+    set_membership(ids, event.id, is_unsettled);
     update_head_indexes(ids, event.id);
     if (const auto next = ids.upper_bound(event.id); next != ids.end()) update_head_indexes(ids, *next);
     if (!is_unsettled) row.aggregate = nullptr;
-    if (ids.empty()) unsettled_.erase(unsettled_.find(key));
+    if (ids.empty()) unfinished_by_aggregate_.erase(unfinished_by_aggregate_.find(key));
   }
 
   void update_head_indexes(const IdSet& aggregate, std::int64_t id) {
     const bool is_fresh = aggregate.contains(id) && fresh_.contains(id);
     const bool is_head = is_fresh && *aggregate.begin() == id;
-    put(fresh_heads_, id, is_head);
-    put(fresh_behind_dead_, id, is_fresh && !is_head && dead_.contains(*--aggregate.lower_bound(id)));
+    set_membership(fresh_heads_, id, is_head);
+    set_membership(fresh_behind_dead_, id, is_fresh && !is_head && dead_.contains(*--aggregate.lower_bound(id)));
   }
 
   IdMap<Row> rows_;
@@ -192,12 +195,12 @@ class MemoryTable {
   IdSet dead_;
   IdSet fresh_heads_;
   IdSet fresh_behind_dead_;
-  IdsByTime scheduled_;   ///< Pending events with a due time, by that time.
-  IdsByTime retries_;     ///< Failed events that are not dead, by their next retry time.
-  IdsByTime leases_;      ///< Events in progress, by the end of their lease.
-  IdSet waiting_;         ///< Pending and failed events.
-  Aggregates unsettled_;  ///< The unfinished events of each aggregate. No set is empty.
-  std::string key_;       ///< Scratch space for a key of unsettled_.
+  IdsByTime scheduled_;                 ///< Pending events with a due time, by that time.
+  IdsByTime retries_;                   ///< Failed events that are not dead, by their next retry time.
+  IdsByTime leases_;                    ///< Events in progress, by the end of their lease.
+  IdSet waiting_;                       ///< Pending and failed events.
+  Aggregates unfinished_by_aggregate_;  ///< The unfinished events of each aggregate. No set is empty.
+  std::string aggregate_key_scratch_;   ///< Scratch space for a key of unfinished_by_aggregate_.
 };
 
 }  // namespace waybill

@@ -12,7 +12,7 @@ namespace {
 class MemoryWriteOnceTable final : public IWriteOnceTable {
  public:
   MemoryWriteOnceTable(MemoryDatabase& database, std::uint64_t& seen, backends::WrongTimesLog& wrong_times)
-      : db_(database), seen_(seen), wrong_times_(wrong_times) {}
+      : db_(database), seen_change_count_(seen), wrong_times_(wrong_times) {}
 
   NewEvents list_new(const NewEventsRequest& request) override {
     const std::lock_guard lock(db_.mutex);
@@ -21,7 +21,7 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
     for (auto id = table.fresh().begin(); id != table.fresh().end() && found.ids.size() < request.limit; ++id)
       if ((*id < request.skip_first || *id > request.skip_last) && request.partitions.has(table.at(*id).aggregate_id))
         found.ids.push_back(*id);
-    seen_ = db_.changes;
+    seen_change_count_ = db_.changes;
     if (request.most_blockers == 0) return found;
     const auto add = [&](std::int64_t id) {
       const Event& event = table.at(id);
@@ -94,7 +94,7 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
   }
 
   MemoryDatabase& db_;
-  std::uint64_t& seen_;
+  std::uint64_t& seen_change_count_;
   backends::WrongTimesLog& wrong_times_;
 };
 

@@ -41,21 +41,22 @@ SqlRewrites rewrites_for(const TableShape& table) {
 
 std::optional<TableShape> applications_table(Statements& statements, const std::string& table) {
   if (!table.starts_with(backends::kOutboxName) && !table.starts_with(backends::kJobsName)) return std::nullopt;
-  const backends::ShapeRules rules = shape_rules({});
+  const backends::DriftCheckRules rules = shape_rules({});
   TableShape shape = backends::if_visible([&] { return rules.read(statements, table); });
-  if (!is_applications(statements, rules, shape)) return std::nullopt;
+  if (!is_application_owned(statements, rules, shape)) return std::nullopt;
   return shape;
 }
 
 void require_usable(const TableShape& outbox) {
-  const backends::ShapeRules rules = shape_rules({});
+  const backends::DriftCheckRules rules = shape_rules({});
   std::vector<std::string> problems;
-  for (const ColumnShape& wanted : backends::shape_in(rules.script, outbox.name, rules.escapes).columns) {
+  for (const ColumnShape& wanted :
+       backends::parse_table_shape(rules.script, outbox.name, rules.has_backslash_escapes).columns) {
     const ColumnShape* real = outbox.column(wanted.name);
     if (real == nullptr)
       problems.push_back(wanted.name + " is missing");
     else if (wanted.type.starts_with("datetime") ? !real->type.starts_with("datetime")
-                                                 : rules.type_for(*real, wanted).empty())
+                                                 : rules.type_holding_both(*real, wanted).empty())
       problems.push_back(wanted.name + " is " + real->type);
   }
   if (outbox.primary_key.empty() || outbox.primary_key.front() != "id") problems.emplace_back("id is not its key");

@@ -14,10 +14,10 @@ constexpr std::string_view kDumpTitle = "-- waybill backup of ";
 constexpr std::string_view kDumpDelete = "DELETE FROM ";
 constexpr std::string_view kDumpInsert = "INSERT INTO ";
 constexpr std::string_view kDumpAlter = "ALTER TABLE ";
-constexpr std::string_view kDumpNextId = " AUTO_INCREMENT=";
-constexpr std::size_t kDumpLineBytes = 256U << 10;  ///< Only a line with a single row can be longer.
+constexpr std::string_view kAutoIncrementClause = " AUTO_INCREMENT=";
+constexpr std::size_t kMaxDumpLineBytes = 256U << 10;  ///< Only a line with a single row can be longer.
 /// Waybill's usual session, but without foreign keys: emptying an adopted table must not cascade to other tables.
-constexpr std::string_view kDumpSession =
+constexpr std::string_view kDumpSessionSetupSql =
     "SET NAMES utf8mb4, time_zone = '+00:00', sql_safe_updates = 0, foreign_key_checks = 0, "
     "sql_mode = 'STRICT_TRANS_TABLES,ALLOW_INVALID_DATES,NO_AUTO_VALUE_ON_ZERO';";
 
@@ -58,30 +58,30 @@ void dump_table(Connection& connection, const std::string& table, remote::DumpWr
     std::string values;
     for (std::size_t at = 0; at < fields.size(); ++at)
       values += (at == 0 ? "(" : ",") + dumped_value(mysql, fields[at], row[at], lengths[at]);
-    if (!line.empty() && line.size() + values.size() > kDumpLineBytes) dump.write(std::exchange(line, {}) + ";");
+    if (!line.empty() && line.size() + values.size() > kMaxDumpLineBytes) dump.write(std::exchange(line, {}) + ";");
     line.append(line.empty() ? insert : ",").append(values).append(")");
   }
   if (mysql_errno(mysql) != 0) throw_last_error(mysql, "read " + table);
   if (!line.empty()) dump.write(line + ";");
 }
 
-std::uint64_t next_id_in(const std::string& text) {
-  const std::size_t at = text.rfind(kDumpNextId);
-  return at == std::string::npos ? 0 : std::strtoull(text.c_str() + at + kDumpNextId.size(), nullptr, 10);
+std::uint64_t parse_auto_increment(const std::string& text) {
+  const std::size_t at = text.rfind(kAutoIncrementClause);
+  return at == std::string::npos ? 0 : std::strtoull(text.c_str() + at + kAutoIncrementClause.size(), nullptr, 10);
 }
 
 /// `table` must be quoted. MySQL's information_schema can't be used, as it caches the value for a day.
-std::uint64_t next_id_of(Connection& connection, const std::string& table) {
+std::uint64_t read_auto_increment(Connection& connection, const std::string& table) {
   const auto show = connection.statements().driver().prepare("SHOW CREATE TABLE " + table);
   const Query row(*show);
-  return row->next() ? next_id_in(std::string(row->text(1))) : 0;
+  return row->next() ? parse_auto_increment(std::string(row->text(1))) : 0;
 }
 
 /// Keeps a new database from reusing the ids of archived and purged events. The ALTER ends any open transaction.
 /// Returns true if the server was behind the backup, and so does not know which ids were assigned since.
-bool raise_next_id(Connection& connection, const std::string& line) {
-  const std::string table = line.substr(kDumpAlter.size(), line.rfind(kDumpNextId) - kDumpAlter.size());
-  const bool is_behind = next_id_of(connection, table) < next_id_in(line);
+bool raise_auto_increment(Connection& connection, const std::string& line) {
+  const std::string table = line.substr(kDumpAlter.size(), line.rfind(kAutoIncrementClause) - kDumpAlter.size());
+  const bool is_behind = read_auto_increment(connection, table) < parse_auto_increment(line);
   if (is_behind) connection.change_schema(line);
   return is_behind;
 }
@@ -92,7 +92,7 @@ bool raise_next_id(Connection& connection, const std::string& line) {
 namespace waybill {
 
 BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
-  backends::DraftFile draft(file);
+  backends::AtomicFileWriter draft(file);
   // The check uses the URL's timeout.
   require_current(mysql::Connection(store).statements(), "'" + store.database + "'");
   mysql::Connection connection(remote::patient(remote::in_mode(store, OpenMode::read_only), remote::kDumpTimeout));
@@ -100,14 +100,14 @@ BackupFacts back_up(const MysqlOptions& store, const BackupFile& file) {
   connection.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY");
   BackupFacts facts{format_time(connection.now()), count_stored_events(connection.statements(), store.table), {}};
   remote::DumpWriter dump(draft, mysql::kDumpTitle, facts.taken);
-  dump.write(std::string(mysql::kDumpSession));
+  dump.write(std::string(mysql::kDumpSessionSetupSql));
   dump.write("BEGIN;");
   const std::vector<std::string> tables = remote::dumped_tables(connection.statements(), store.table);
   for (const std::string& table : tables) mysql::dump_table(connection, table, dump);
   dump.write("COMMIT;");
   for (const std::string& table : tables)
-    if (const std::uint64_t next = mysql::next_id_of(connection, mysql::quoted_name(table)); next > 1)
-      dump.write(std::string(mysql::kDumpAlter) + mysql::quoted_name(table) + std::string(mysql::kDumpNextId) +
+    if (const std::uint64_t next = mysql::read_auto_increment(connection, mysql::quoted_name(table)); next > 1)
+      dump.write(std::string(mysql::kDumpAlter) + mysql::quoted_name(table) + std::string(mysql::kAutoIncrementClause) +
                  std::to_string(next) + ";");
   dump.publish();
   return facts;
@@ -126,17 +126,17 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
   mysql::Connection connection(remote::patient(remote::in_mode(store, OpenMode::read_write), remote::kDumpTimeout));
   backends::Statements& statements = connection.statements();
   require_current(statements, "'" + store.database + "'");
-  connection.execute(std::string(mysql::kDumpSession));
+  connection.execute(std::string(mysql::kDumpSessionSetupSql));
   const auto require_replaceable = [&](const std::string& locking) {
     for (const std::string& line : deletes)
       if (!file.replace)
-        remote::require_empty(
+        remote::require_empty_table(
             statements, line.substr(mysql::kDumpDelete.size(), line.size() - mysql::kDumpDelete.size() - 1), locking);
   };
   require_replaceable({});
   bool has_forgotten_ids = false;
   for (const std::string& line : alters)
-    has_forgotten_ids = mysql::raise_next_id(connection, line) || has_forgotten_ids;
+    has_forgotten_ids = mysql::raise_auto_increment(connection, line) || has_forgotten_ids;
   // A row may have been inserted since the first check. At REPEATABLE READ, the second check locks the empty tables
   // against further inserts.
   if (!file.replace) connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ");
@@ -146,9 +146,9 @@ BackupFacts restore(const MysqlOptions& store, const BackupFile& file) {
     if (line.starts_with(mysql::kDumpDelete) || line.starts_with(mysql::kDumpInsert)) connection.execute(line);
   });
   record_restore(statements, connection.now(), taken);
-  if (has_forgotten_ids) backends::renumber_lost_keys(statements, connection.now());
+  if (has_forgotten_ids) backends::renumber_keys_after_restore(statements, connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
-  transaction.commit_or_fail();
+  transaction.commit_or_throw_storage_error();
   return facts;
 }
 

@@ -16,9 +16,9 @@ namespace queries = sql::mysql;
 using Level = Finding::Level;
 
 /// The server's global variables and status. An unknown name reads as empty, off or 0.
-class ServerFacts {
+class ServerVariables {
  public:
-  explicit ServerFacts(Statements& statements) {
+  explicit ServerVariables(Statements& statements) {
     for (const std::string_view text : {queries::server_variables, queries::server_status})
       for (const Query rows(statements.get(text)); rows->next();) values_.emplace(rows->text(0), rows->text(1));
   }
@@ -36,7 +36,7 @@ class ServerFacts {
   std::map<std::string, std::string> values_;
 };
 
-Finding membership_finding(const ServerFacts& facts) {
+Finding membership_finding(const ServerVariables& facts) {
   const std::string state = facts.text("wsrep_local_state_comment");
   const std::string seen = "Galera cluster '" + facts.text("wsrep_cluster_name") + "' of size " +
                            facts.text("wsrep_cluster_size") + "; this node is " + state;
@@ -53,7 +53,7 @@ Finding membership_finding(const ServerFacts& facts) {
   return {Level::ok, "cluster", seen, {}};
 }
 
-Finding causality_finding(const ServerFacts& facts) {
+Finding sync_wait_finding(const ServerVariables& facts) {
   constexpr std::uint64_t kBeginAndInsert = 1U | 4U;
   const std::uint64_t mask = facts.count("wsrep_sync_wait");
   const std::string seen = "wsrep_sync_wait is " + std::to_string(mask);
@@ -64,7 +64,7 @@ Finding causality_finding(const ServerFacts& facts) {
           "on every node, and in its configuration: SET GLOBAL wsrep_sync_wait = " + std::to_string(mask | 7U)};
 }
 
-Finding id_spacing_finding(const ServerFacts& facts) {
+Finding id_spacing_finding(const ServerVariables& facts) {
   if (!facts.is_on("wsrep_auto_increment_control") &&
       facts.count("auto_increment_increment") < facts.count("wsrep_cluster_size"))
     return {Level::warning, "cluster-ids", "nodes give the same ids, so their inserts roll each other back",
@@ -76,7 +76,7 @@ Finding id_spacing_finding(const ServerFacts& facts) {
 }
 
 // Conflicts only cost time, so no number of them is a warning.
-Finding conflict_finding(const ServerFacts& facts) {
+Finding conflict_finding(const ServerVariables& facts) {
   const std::uint64_t conflicts = facts.count("wsrep_local_cert_failures") + facts.count("wsrep_local_bf_aborts");
   const std::uint64_t commits = facts.count("wsrep_local_commits");
   return {Level::ok, "cluster-conflicts",
@@ -99,7 +99,7 @@ std::optional<std::string> replication_source(Statements& statements) {
   return std::nullopt;
 }
 
-Finding replica_finding(const ServerFacts& facts, const std::string& source) {
+Finding replica_finding(const ServerVariables& facts, const std::string& source) {
   const std::string seen = "a replica of " + source;
   const std::string strictest = facts.text("super_read_only").empty() ? "read_only" : "super_read_only";
   const std::string advice = "SET GLOBAL " + strictest + " = ON, and in the server's configuration";
@@ -112,7 +112,7 @@ Finding replica_finding(const ServerFacts& facts, const std::string& source) {
   return {Level::ok, "replication", seen + ", read-only", {}};
 }
 
-Finding primary_finding(const ServerFacts& facts) {
+Finding primary_finding(const ServerVariables& facts) {
   // MySQL has the plugin under either name, and MariaDB only under the older one.
   const bool newer =
       !facts.text("rpl_semi_sync_source_enabled").empty() || facts.text("rpl_semi_sync_master_enabled").empty();
@@ -135,9 +135,9 @@ Finding primary_finding(const ServerFacts& facts) {
 }
 
 std::vector<Finding> topology_findings(Connection& connection) {
-  const ServerFacts facts(connection.statements());
+  const ServerVariables facts(connection.statements());
   if (connection.has_other_primaries())
-    return {membership_finding(facts), causality_finding(facts), id_spacing_finding(facts), conflict_finding(facts)};
+    return {membership_finding(facts), sync_wait_finding(facts), id_spacing_finding(facts), conflict_finding(facts)};
   if (const auto source = replication_source(connection.statements())) return {replica_finding(facts, *source)};
   if (facts.is_on("log_bin") && facts.text("read_only") == "OFF") return {primary_finding(facts)};
   return {};

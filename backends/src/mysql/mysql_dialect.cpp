@@ -13,8 +13,8 @@ namespace waybill::mysql {
 namespace {
 
 using backends::contains;
-using backends::letter_sql;
-using backends::RawKind;
+using backends::RawValueTag;
+using backends::tag_sql_literal;
 using backends::TimeZone;
 
 /// Returns the value bits of an integer type, not counting the sign, or 0 for any other type.
@@ -48,7 +48,7 @@ std::string shifted_by_zone_sql(const TimeZone& zone, const std::string& time, i
 }
 
 /// Returns SQL for a text that may have braces and backslashes.
-std::string any_text(std::string_view text) {
+std::string hex_text_literal_sql(std::string_view text) {
   return "CONVERT(X'" + backends::hex_digits_of(text) + "' USING utf8mb4)";
 }
 
@@ -58,11 +58,12 @@ std::string any_text(std::string_view text) {
 std::string json_too_deep_sql(const std::string& text) {
   const auto with = [](const std::string& in, std::initializer_list<std::string_view> parts, const std::string& other) {
     std::string sql = in;
-    for (const std::string_view part : parts) sql = "REPLACE(" + sql + ", " + any_text(part) + ", '" + other + "')";
+    for (const std::string_view part : parts)
+      sql = "REPLACE(" + sql + ", " + hex_text_literal_sql(part) + ", '" + other + "')";
     return sql;
   };
-  const std::string brackets =
-      "REGEXP_REPLACE(" + with(text, {R"(\\)", R"(\")"}, "") + ", " + any_text(R"("[^"]*"|[^\[\]\{\}"]+)") + ", '')";
+  const std::string brackets = "REGEXP_REPLACE(" + with(text, {R"(\\)", R"(\")"}, "") + ", " +
+                               hex_text_literal_sql(R"("[^"]*"|[^\[\]\{\}"]+)") + ", '')";
   const std::string xml = with(with(brackets, {"[", "{"}, "<a>"), {"]", "}"}, "</a>");
   return "CASE WHEN LENGTH(" + text + ") > 262144 OR LENGTH(" + text + ") - LENGTH(" + with(text, {"[", "{"}, "") +
          ") <= 100 THEN FALSE ELSE NOT (ExtractValue(" + xml +
@@ -77,7 +78,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
   std::string read(std::string_view name) const override {
     const Column& theirs = column(name);
     const std::string value = dialect_.in_row(theirs);
-    if (holds_counts(theirs)) {
+    if (holds_epoch_numbers(theirs)) {
       const std::string count = "GREATEST(" + value + ", 0)";
       return "(TIMESTAMP '1970-01-01 00:00:00.000000' + INTERVAL " +
              sql_by_time_unit(value, {count + " * 1000000", count + " * 1000", count, count + " DIV 1000"}) +
@@ -85,7 +86,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
     }
     const std::string precise = "CAST(CASE WHEN TO_DAYS(" + value + ") > 0 THEN " + value + " END AS DATETIME(6))";
     if (!is_zoneless(theirs)) return precise;  // A TIMESTAMP is a point in time.
-    return from_local(precise);
+    return local_to_utc_sql(precise);
   }
 
   std::string read_text(const std::string& text) const override {
@@ -97,14 +98,14 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
         "CAST(LEFT(REGEXP_REPLACE(" + text + ", " + backends::kOffsetPattern + ", ''), 26) AS DATETIME(6))";
     const std::string offset =
         "IF(" + text + " LIKE '%Z', 0, TIME_TO_SEC(CONCAT(REPLACE(RIGHT(" + text + ", 6), '+', ''), ':00')))";
-    return "CASE WHEN LENGTH(" + text + ") > 40 THEN NULL WHEN " + text + " REGEXP " + backends::kCountPattern +
+    return "CASE WHEN LENGTH(" + text + ") > 40 THEN NULL WHEN " + text + " REGEXP " + backends::kEpochNumberPattern +
            " THEN CASE WHEN " + count + " < 9223372036854775807 THEN " + counted + " END WHEN " + text + " REGEXP " +
            backends::iso_time_pattern() + " THEN IF(" + text + " REGEXP " + backends::kOffsetPattern + ", " + clock +
-           " - INTERVAL " + offset + " SECOND, " + from_local(clock) + ") END";
+           " - INTERVAL " + offset + " SECOND, " + local_to_utc_sql(clock) + ") END";
   }
 
   std::string written(std::string_view name, const std::string& value) const override {
-    if (holds_counts(column(name))) return written_as_count(name, value);
+    if (holds_epoch_numbers(column(name))) return as_epoch_count_sql(name, value);
     if (!is_zoneless(column(name))) return value;
     return zone_ ? to_local_sql(*zone_, value) : "CONVERT_TZ(" + value + ", '+00:00', " + zone_literal() + ")";
   }
@@ -117,7 +118,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
   }
 
  private:
-  std::string written_as_count(std::string_view name, const std::string& value) const {
+  std::string as_epoch_count_sql(std::string_view name, const std::string& value) const {
     const bool in_row = value != "?";
     const std::string micros = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " + (in_row ? value : "given") + ")";
     const std::string seconds = "GREATEST(" + micros + " DIV 1000000, 0)";
@@ -132,7 +133,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
     return in_row ? count : "(SELECT " + count + " FROM (SELECT CAST(? AS DATETIME(6)) AS given) AS bound)";
   }
 
-  std::string from_local(const std::string& time) const {
+  std::string local_to_utc_sql(const std::string& time) const {
     return zone_ ? to_utc_sql(*zone_, time) : "CONVERT_TZ(" + time + ", " + zone_literal() + ", '+00:00')";
   }
 
@@ -144,9 +145,9 @@ class MysqlDialect final : public backends::Dialect {
   const Traits& traits() const noexcept override {
     static constexpr Traits kTraits{
         .now = "UTC_TIMESTAMP(6)",
-        .null_time = "CAST(NULL AS DATETIME(6))",
+        .null_time_sql = "CAST(NULL AS DATETIME(6))",
         .integer_type = "SIGNED",
-        .flawed_status = "5",
+        .invalid_row_status_sql = "5",
         .primary_index = "PRIMARY",
         .trigger_advice =
             "run `waybill init` with the TRIGGER privilege, and with a binary log also with SUPER or "
@@ -171,14 +172,14 @@ class MysqlDialect final : public backends::Dialect {
   std::string literal(const Column& /*column*/, const std::string& value, bool is_text) const override {
     return is_text ? "'" + value + "'" : value;
   }
-  std::string filter_on(const backends::TableFacts& /*facts*/, const std::string& filter) const override {
+  std::string normalized_filter_sql(const backends::TableFacts& /*facts*/, const std::string& filter) const override {
     return filter;
   }
   std::string text_from_hex(const std::string& digits) const override {
     return "CONVERT(X'" + digits + "' USING utf8mb4)";
   }
 
-  std::string joined(const std::string& a, const std::string& b) const override {
+  std::string concat_sql(const std::string& a, const std::string& b) const override {
     return "CONCAT(" + a + ", " + b + ")";
   }
   std::string text_of(const std::string& value) const override {
@@ -190,8 +191,8 @@ class MysqlDialect final : public backends::Dialect {
   std::string as_comparable_text(const std::string& text) const override {
     return "CONVERT(" + text + " USING utf8mb4) COLLATE utf8mb4_bin";
   }
-  std::string clipped(const std::string& text) const override {
-    return "LEFT(" + text + ", " + std::to_string(backends::kKeptChars) + ")";
+  std::string truncated_text_sql(const std::string& text) const override {
+    return "LEFT(" + text + ", " + std::to_string(backends::kMaxDeliveryTextChars) + ")";
   }
   std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = front;
@@ -202,11 +203,11 @@ class MysqlDialect final : public backends::Dialect {
   bool may_hold_bytes(const Column& column) const override {
     return column.collation.empty() && (contains(column.type, "binary") || contains(column.type, "blob"));
   }
-  bool may_exceed_kept_length(const Column& column) const override { return column.type == "json"; }
+  bool may_exceed_delivery_length(const Column& column) const override { return column.type == "json"; }
   // Converting invalid bytes gives a warning, which is an error in an UPDATE.
   bool can_read_text_in_update(const Column& column) const override { return !may_hold_bytes(column); }
   // Invalid bytes become NULL in MySQL, and `?` in MariaDB.
-  std::string is_utf8(const Column& column) const override {
+  std::string valid_utf8_condition(const Column& column) const override {
     const std::string value = in_row(column);
     return "(CAST(" + as_comparable_text(value) + " AS BINARY) <=> " + value + ")";
   }
@@ -227,40 +228,42 @@ class MysqlDialect final : public backends::Dialect {
     const std::string value = in_row(column);
     if (!may_hold_bytes(column)) return as_comparable_text(value);
     const std::string hex = "LOWER(HEX(" + value + "))";
-    const std::string is_uuid =
-        "(LENGTH(" + value + ") = 16 AND (NOT " + is_utf8(column) + " OR HEX(" + value + ") REGEXP '^(..)*[01]'))";
+    const std::string is_uuid = "(LENGTH(" + value + ") = 16 AND (NOT " + valid_utf8_condition(column) + " OR HEX(" +
+                                value + ") REGEXP '^(..)*[01]'))";
     const std::string uuid =
         "INSERT(INSERT(INSERT(INSERT(" + hex + ", 21, 0, '-'), 17, 0, '-'), 13, 0, '-'), 9, 0, '-')";
-    return "CASE WHEN " + is_uuid + " THEN " + as_comparable_text(uuid) + " WHEN " + is_utf8(column) + " THEN " +
-           as_comparable_text(value) + " ELSE " + as_comparable_text(joined("'0x'", hex)) + " END";
+    return "CASE WHEN " + is_uuid + " THEN " + as_comparable_text(uuid) + " WHEN " + valid_utf8_condition(column) +
+           " THEN " + as_comparable_text(value) + " ELSE " + as_comparable_text(concat_sql("'0x'", hex)) + " END";
   }
   // Bytes are sent as they are, since no function returns more than max_allowed_packet.
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const bool is_binary = may_hold_bytes(column);
     const std::string value = in_row(column);
-    const std::string kind = "IF(" + value + " IS NULL, " + letter_sql(RawKind::null) + ", " +
-                             letter_sql(is_binary ? RawKind::bytes : RawKind::text) + ")";
-    if (is_binary) return joined("CAST(" + joined(front, kind) + " AS BINARY)", "COALESCE(" + value + ", '')");
+    const std::string kind = "IF(" + value + " IS NULL, " + tag_sql_literal(RawValueTag::null) + ", " +
+                             tag_sql_literal(is_binary ? RawValueTag::bytes : RawValueTag::text) + ")";
+    if (is_binary) return concat_sql("CAST(" + concat_sql(front, kind) + " AS BINARY)", "COALESCE(" + value + ", '')");
     std::string text =
-        joined(as_comparable_text(joined(front, kind)), "COALESCE(" + as_comparable_text(value) + ", '')");
+        concat_sql(as_comparable_text(concat_sql(front, kind)), "COALESCE(" + as_comparable_text(value) + ", '')");
     if (column.collation.empty() && column.type != "json") return text;
     // A migration may make the column binary beside a running relay.
     return "IF(" + value + " IS NOT NULL AND CHARSET(" + value + ") = 'binary', " +
-           as_comparable_text(joined(front, joined(letter_sql(RawKind::hex_bytes), "HEX(" + value + ")"))) + ", " +
-           text + ")";
+           as_comparable_text(
+               concat_sql(front, concat_sql(tag_sql_literal(RawValueTag::hex_bytes), "HEX(" + value + ")"))) +
+           ", " + text + ")";
   }
   // MySQL rounds a number that is no 64-bit integer, so such a member is put in quotes and read again. MariaDB keeps
   // the digits, and there the replacement yields no JSON.
-  std::string text_at(const Column& column, const detail::JsonPath& path) const override {
+  std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const override {
     const auto at_path = [&](const std::string& json) {
-      return "JSON_EXTRACT(" + json + ", " + backends::path_literal(path) + ")";
+      return "JSON_EXTRACT(" + json + ", " + backends::json_path_sql_literal(path) + ")";
     };
     const auto unquoted = [&](const std::string& json) {
       return as_comparable_text("JSON_UNQUOTE(" + at_path(json) + ")");
     };
     const std::string text = as_comparable_text(in_row(column));
     const std::string member = R"(("\Q)" + path.back().name + R"(\E"\s*:\s*)([-0-9][-+.0-9eE]*))";
-    const std::string quoted_numbers = "REGEXP_REPLACE(" + text + ", " + any_text(member) + R"(, '$1"$2"'))";
+    const std::string quoted_numbers =
+        "REGEXP_REPLACE(" + text + ", " + hex_text_literal_sql(member) + R"(, '$1"$2"'))";
     // Most rows lack an optional member, and this search is much cheaper than the rest.
     const std::string lacks_name =
         path.back().is_index ? "" : "LOCATE('\"" + path.back().name + "\"', " + text + ") = 0 OR ";
@@ -274,7 +277,7 @@ class MysqlDialect final : public backends::Dialect {
   std::string as_parameter(const Column& column) const override {
     return may_hold_bytes(column) ? in_row(column) : "CAST(" + in_row(column) + " AS CHAR)";
   }
-  std::string is_key(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
+  std::string valid_key_part_condition(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
   std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
                                                         const backends::TableFacts& facts) const override {
     return std::make_unique<MysqlColumnTimes>(statements, model, facts);
@@ -283,7 +286,7 @@ class MysqlDialect final : public backends::Dialect {
 
   // A character that the column can't hold would be an error, and the relay would never get past that event. MariaDB
   // takes even CONVERT for an error there.
-  std::string fitting(const Column& column, const std::string& value) const override {
+  std::string fit_text_to_column_sql(const Column& column, const std::string& value) const override {
     const auto is_in = [&](const std::string& charset) { return column.collation.starts_with(" COLLATE " + charset); };
     const std::string foreign = is_in("utf8mb4")  ? ""
                                 : is_in("utf8")   ? "[\U00010000-\U0010FFFF]"
@@ -298,25 +301,25 @@ class MysqlDialect final : public backends::Dialect {
     return "LEFT(" + text + ", IF(LENGTH(LEFT(" + text + ", " + most + ")) > " + most + ", " + most + " DIV 4, " +
            most + "))";
   }
-  std::string bounded(const Column& column, const std::string& count) const override {
+  std::string capped_count_sql(const Column& column, const std::string& count) const override {
     const int bits = value_bits(column.type);
     return bits == 0 || bits >= 31 ? count : "LEAST(" + count + ", " + std::to_string((1 << bits) - 1) + ")";
   }
   std::string placeholder(const Column& /*column*/) const override { return "?"; }
-  std::string unless_taken(const Column& /*column*/) const override { return {}; }
+  std::string skip_duplicate_clause(const Column& /*column*/) const override { return {}; }
 
-  std::string by_index(const std::string& name) const override {
+  std::string index_hint_clause(const std::string& name) const override {
     return name.empty() ? "" : " FORCE INDEX (" + quoted(name) + ")";
   }
-  std::string unindexed(const std::string& condition) const override { return condition; }
-  std::string beside_key(const std::string& condition) const override { return condition; }
+  std::string status_condition_no_index(const std::string& condition) const override { return condition; }
+  std::string key_lookup_extra_condition(const std::string& condition) const override { return condition; }
   bool is_searchable(std::string_view field, const Column& column) const override {
     return field == "event_no" && !may_hold_bytes(column);
   }
   std::string equals_parameter(const Column* /*column*/) const override { return " = ?"; }
   std::string bytes_parameter(std::string_view bytes) const override { return std::string(bytes); }
 
-  Column copy_of(const Column& column, bool calculates) const override {
+  Column copy_column_for(const Column& column, bool calculates) const override {
     const auto of_type = [&](const std::string& type, const std::string& collation = {}) {
       return Column{
           .name = column.name, .type = type, .collation = collation, .definition = type + collation + " NULL"};
@@ -328,7 +331,7 @@ class MysqlDialect final : public backends::Dialect {
     return of_type("longtext", " COLLATE utf8mb4_bin");
   }
   // An index takes 3,072 bytes, which is enough for seven such prefixes.
-  std::string indexed(const Column& copy) const override {
+  std::string index_column_sql(const Column& copy) const override {
     return quoted(copy.name) + (copy.type.starts_with("long") ? "(100)" : "");
   }
   std::string as_copy_column_value(const std::string& value, const Column& copy) const override {

@@ -13,15 +13,15 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::size_t kSafeDigits = std::numeric_limits<double>::digits10;
+constexpr std::size_t kExactDoubleDigits = std::numeric_limits<double>::digits10;
 
-bool in_mantissa(char c) { return (c >= '0' && c <= '9') || c == '.'; }
+bool is_mantissa_char(char c) { return (c >= '0' && c <= '9') || c == '.'; }
 
 /// A quick test for long runs of digits, which reads only about every sixteenth byte of most payloads.
-bool has_long_digits(std::string_view json) {
-  for (std::size_t at = kSafeDigits; at < json.size(); at += kSafeDigits + 1)
-    for (std::size_t run = 0; in_mantissa(json[at]); --at)
-      if (++run > kSafeDigits) return true;
+bool has_long_digit_run(std::string_view json) {
+  for (std::size_t at = kExactDoubleDigits; at < json.size(); at += kExactDoubleDigits + 1)
+    for (std::size_t run = 0; is_mantissa_char(json[at]); --at)
+      if (++run > kExactDoubleDigits) return true;
   return false;
 }
 
@@ -32,8 +32,8 @@ std::string significant_digits(std::string_view number) {
   return digits.erase(digits.find_last_not_of('0') + 1);
 }
 
-bool is_rounded(std::string_view number) {
-  if (number.size() <= kSafeDigits || detail::parse_number<std::int64_t>(number) ||
+bool is_rounded_by_double(std::string_view number) {
+  if (number.size() <= kExactDoubleDigits || detail::parse_number<std::int64_t>(number) ||
       detail::parse_number<std::uint64_t>(number))
     return false;
   double value = 0;
@@ -46,16 +46,16 @@ bool is_rounded(std::string_view number) {
 
 bool loses_digits(const NewEvent& event) {
   const std::string_view json = event.event_payload;
-  if (!has_long_digits(json)) return false;
+  if (!has_long_digit_run(json)) return false;
   bool in_string = false;
   for (std::size_t at = 0; at < json.size(); ++at) {
     if (json[at] == '\\') {
       ++at;
     } else if (json[at] == '"') {
       in_string = !in_string;
-    } else if (!in_string && (json[at] == '-' || in_mantissa(json[at]))) {
+    } else if (!in_string && (json[at] == '-' || is_mantissa_char(json[at]))) {
       const std::string_view number = json.substr(at, json.find_first_not_of("0123456789.eE+-", at) - at);
-      if (is_rounded(number)) return true;
+      if (is_rounded_by_double(number)) return true;
       at += number.size() - 1;
     }
   }

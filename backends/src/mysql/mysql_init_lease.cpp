@@ -62,7 +62,7 @@ bool InitLease::compare_and_swap(const std::string& value) try {
   notes::kInitLease.add(connection_.statements(), "");  // This locks the note, even a new one.
   if (read() != last_seen_value_) return false;
   notes::kInitLease.write(connection_.statements(), value);
-  transaction.commit_or_fail();
+  transaction.commit_or_throw_storage_error();
   last_seen_value_ = value;
   return true;
 } catch (const StorageError& error) {

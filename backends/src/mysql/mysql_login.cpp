@@ -15,11 +15,11 @@
 namespace waybill::mysql {
 namespace {
 
-const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
+const char* c_str_or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
 
 /// Applies the option `cleartext`, which says whether the password itself may be sent to the server. By default,
 /// Connector/C sends it to any server that asks, and Oracle's library to none.
-void set_cleartext(MYSQL* mysql, const MysqlOptions& options) {
+void apply_cleartext_option(MYSQL* mysql, const MysqlOptions& options) {
   const bool knows_server = options.tls == MysqlTls::verify || !options.socket.empty();
   const bool is_allowed =
       options.cleartext.value_or(knows_server || (kMariadbConnector && options.password_command.empty()));
@@ -49,13 +49,13 @@ bool try_login(MYSQL* mysql, const MysqlOptions& options) {
   mysql_options(mysql, MYSQL_OPT_WRITE_TIMEOUT, &timeout);
   mysql_options(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
   set_tls(mysql, options);
-  set_cleartext(mysql, options);
+  apply_cleartext_option(mysql, options);
   const bool by_socket = !options.socket.empty();
   const unsigned protocol = by_socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
   mysql_options(mysql, MYSQL_OPT_PROTOCOL, &protocol);
-  return mysql_real_connect(mysql, by_socket ? nullptr : options.host.c_str(), or_null(options.user),
-                            or_null(options.password), or_null(options.database), by_socket ? 0 : options.port,
-                            or_null(options.socket), 0) != nullptr;
+  return mysql_real_connect(mysql, by_socket ? nullptr : options.host.c_str(), c_str_or_null(options.user),
+                            c_str_or_null(options.password), c_str_or_null(options.database),
+                            by_socket ? 0 : options.port, c_str_or_null(options.socket), 0) != nullptr;
 }
 
 }  // namespace
@@ -64,7 +64,7 @@ bool try_login(MYSQL* mysql, const MysqlOptions& options) {
 // that do so at once, the slower one fails, with the code of a wrong password. Its next try finds the plugin.
 MYSQL* log_in(MysqlOptions options) {
   constexpr int kMostPlugins = 3;  // A login can lose this race once for each plugin that it needs.
-  options.password = remote::password_now(options, options.password, options.connect_timeout);
+  options.password = remote::fetch_current_password(options, options.password, options.connect_timeout);
   const std::string doing =
       "connect to " + (options.socket.empty() ? options.host + ":" + std::to_string(options.port) : options.socket);
   for (int races = 0;;) {

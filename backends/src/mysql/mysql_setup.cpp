@@ -13,7 +13,7 @@ namespace {
 
 namespace queries = sql::mysql;
 using Level = Finding::Level;
-using remote::NeededRights;
+using remote::RequiredPrivileges;
 
 /// The database and the account, quoted for a GRANT.
 struct GrantNames {
@@ -29,7 +29,7 @@ struct GrantNames {
 };
 
 /// Prepares statements without running them, because the catalogue does not reflect roles and wildcards.
-std::string lacking_rights(Statements& plain, const NeededRights& needed) {
+std::string lacking_rights(Statements& plain, const RequiredPrivileges& needed) {
   std::string lacking;
   constexpr std::string_view kMayCreate = "CREATE TABLE `{table}` (id INT)";
   for (const std::string_view text :
@@ -57,7 +57,7 @@ Finding engine_finding(Statements& plain, const std::string& table) {
 
 }  // namespace
 
-Finding writes_finding(Connection& connection) {
+Finding writability_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};
   const Query row(connection.statements().get(queries::write_settings));
@@ -71,7 +71,7 @@ Finding writes_finding(Connection& connection) {
           {}};
 }
 
-Finding rights_before_init(Statements& plain, const std::string& table, const std::string& status) {
+Finding check_init_privileges(Statements& plain, const std::string& table, const std::string& status) {
   const auto [database, account] = GrantNames(plain);
   std::string lacking = lacking_rights(plain, {"waybill_note", "value", "SELECT, INSERT, UPDATE, DELETE, CREATE"});
   if (lacking.empty()) lacking = lacking_rights(plain, {table, status, status.empty() ? "SELECT" : "SELECT, UPDATE"});
@@ -95,12 +95,12 @@ std::vector<Finding> setup_findings(Connection& connection, backends::Table& tab
   using backends::checked;
   Statements& plain = connection.statements();
   const auto account = [&] { return GrantNames(plain).account; };
-  const auto lacking_of = [&](const NeededRights& needed) {
+  const auto lacking_of = [&](const RequiredPrivileges& needed) {
     const std::string rights = lacking_rights(plain, needed);
-    return remote::LackingRights{rights, rights.empty() ? "" : grant_sql(plain, rights, needed.table)};
+    return remote::MissingPrivileges{rights, rights.empty() ? "" : grant_sql(plain, rights, needed.table)};
   };
-  std::vector<Finding> findings = remote::rights_findings(table, account, lacking_of);
-  findings.insert(findings.begin(), checked("writes", [&] { return writes_finding(connection); }));
+  std::vector<Finding> findings = remote::privilege_findings(table, account, lacking_of);
+  findings.insert(findings.begin(), checked("writes", [&] { return writability_finding(connection); }));
   findings.push_back(checked("engine", [&] { return engine_finding(plain, table.upkeep().texts().table); }));
   findings.push_back(checked("payload", [&] {
     return Finding{Level::ok, "payload", json_rounding_warning(table.upkeep()).value_or("kept as written"), {}};

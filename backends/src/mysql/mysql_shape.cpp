@@ -14,22 +14,22 @@ namespace {
 
 using backends::ColumnShape;
 using backends::replaced_everywhere;
+using backends::TypeCapacity;
 using backends::TypeKind;
-using backends::TypeMeasure;
 
 /// The names of one collation in MySQL and in MariaDB.
 struct Collation {
   std::string_view mysql;
   std::string_view mariadb;
 
-  [[nodiscard]] std::string for_both() const {
+  [[nodiscard]] std::string as_versioned_comments() const {
     return "/*!80017 " + std::string(mysql) + " *//*M! " + std::string(mariadb) + " */";
   }
 };
-constexpr Collation kExact{"utf8mb4_0900_bin", "utf8mb4_nopad_bin"};
-constexpr Collation kUsual{"utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci"};
-constexpr std::string_view kExactName = "exact";
-constexpr std::string_view kFullCharset = "utf8mb4";
+constexpr Collation kBinaryCollation{"utf8mb4_0900_bin", "utf8mb4_nopad_bin"};
+constexpr Collation kDefaultCollation{"utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci"};
+constexpr std::string_view kBinaryCollationAlias = "exact";
+constexpr std::string_view kFullUnicodeCharset = "utf8mb4";
 
 std::uint64_t number_after(std::string_view text, std::string_view mark) {
   std::uint64_t number = 0;
@@ -38,22 +38,22 @@ std::uint64_t number_after(std::string_view text, std::string_view mark) {
   return number;
 }
 
-std::string_view base_of(std::string_view type) { return type.substr(0, type.find_first_of("( ")); }
+std::string_view base_type_name(std::string_view type) { return type.substr(0, type.find_first_of("( ")); }
 
 // The TEXT types count bytes, up to four per character. JSON ranks below LONGTEXT because it rounds numbers.
-TypeMeasure measure_of(std::string_view type) {
+TypeCapacity type_kind_and_size(std::string_view type) {
   using enum TypeKind;
-  constexpr std::array<std::pair<std::string_view, TypeMeasure>, 10> kFixed{{{"tinyint", {whole, 8}},
-                                                                             {"smallint", {whole, 16}},
-                                                                             {"mediumint", {whole, 24}},
-                                                                             {"int", {whole, 32}},
-                                                                             {"bigint", {whole, 64}},
-                                                                             {"tinytext", {text, 63}},
-                                                                             {"text", {text, 16383}},
-                                                                             {"mediumtext", {text, 4194303}},
-                                                                             {"json", {text, 1U << 29U}},
-                                                                             {"longtext", {text, 1U << 30U}}}};
-  const std::string_view base = base_of(type);
+  constexpr std::array<std::pair<std::string_view, TypeCapacity>, 10> kFixed{{{"tinyint", {whole, 8}},
+                                                                              {"smallint", {whole, 16}},
+                                                                              {"mediumint", {whole, 24}},
+                                                                              {"int", {whole, 32}},
+                                                                              {"bigint", {whole, 64}},
+                                                                              {"tinytext", {text, 63}},
+                                                                              {"text", {text, 16383}},
+                                                                              {"mediumtext", {text, 4194303}},
+                                                                              {"json", {text, 1U << 29U}},
+                                                                              {"longtext", {text, 1U << 30U}}}};
+  const std::string_view base = base_type_name(type);
   for (const auto& [name, measure] : kFixed)
     if (name == base) return measure;
   const std::uint64_t length = number_after(type, "(");
@@ -61,11 +61,11 @@ TypeMeasure measure_of(std::string_view type) {
   return {base == "datetime" ? time : other, length};
 }
 
-std::string server_type_for(const ColumnShape& real, const ColumnShape& wanted) {
-  const TypeMeasure is = measure_of(real.type);
-  const TypeMeasure needed = measure_of(wanted.type);
+std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted) {
+  const TypeCapacity is = type_kind_and_size(real.type);
+  const TypeCapacity needed = type_kind_and_size(wanted.type);
   if (is.kind == needed.kind && is.size >= needed.size) return real.type;
-  const std::string_view base = base_of(real.type);
+  const std::string_view base = base_type_name(real.type);
   if (needed.kind == TypeKind::time)
     return is.kind == TypeKind::time || base == "timestamp" || base == "date" ? wanted.type : "";
   // Hibernate maps a Boolean to BIT. An ENUM can't be converted, as its values would become their positions.
@@ -77,17 +77,18 @@ std::string server_type_for(const ColumnShape& real, const ColumnShape& wanted) 
   return is_longer ? "varchar(" + std::to_string(is.size) + ")" : wanted.type;
 }
 
-std::string server_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
-  if (measure_of(wanted.type).kind != TypeKind::text) return real.collation;
-  if (!wanted.collation.empty()) return is_exact(real.collation) ? real.collation : std::string(kExactName);
-  return real.collation.empty() || real.collation.starts_with(kFullCharset) ? real.collation
-                                                                            : std::string(kFullCharset);
+std::string repaired_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
+  if (type_kind_and_size(wanted.type).kind != TypeKind::text) return real.collation;
+  if (!wanted.collation.empty())
+    return is_binary_collation(real.collation) ? real.collation : std::string(kBinaryCollationAlias);
+  return real.collation.empty() || real.collation.starts_with(kFullUnicodeCharset) ? real.collation
+                                                                                   : std::string(kFullUnicodeCharset);
 }
 
-backends::TableShape read_server_table(Statements& statements, const std::string& table) {
+backends::TableShape read_table_shape(Statements& statements, const std::string& table) {
   const auto show = statements.prepare(sql::mysql::show_table, {{"table", table}});
   const Query row(*show);
-  backends::TableShape shape = backends::shape_in(row->next() ? row->text(1) : "", table, true);
+  backends::TableShape shape = backends::parse_table_shape(row->next() ? row->text(1) : "", table, true);
   const std::string& options = shape.options;
   shape.last_id = static_cast<std::int64_t>(std::max<std::uint64_t>(number_after(options, "auto_increment="), 1) - 1);
   std::string of_table;
@@ -95,17 +96,17 @@ backends::TableShape read_server_table(Statements& statements, const std::string
     if (const std::size_t at = options.find(mark); at != std::string::npos)
       of_table = options.substr(at + mark.size(), options.find_first_of(" \n", at) - at - mark.size());
   for (ColumnShape& column : shape.columns) {
-    const std::string_view base = base_of(column.type);
+    const std::string_view base = base_type_name(column.type);
     if (column.collation.empty() && (base.ends_with("char") || base.ends_with("text") || base == "enum"))
       column.collation = of_table;
   }
   return shape;
 }
 
-std::string server_definition(const ColumnShape& column) {
+std::string column_definition_sql(const ColumnShape& column) {
   std::string text = "`" + column.name + "` " + column.type;
-  if (column.collation == kExactName)
-    text += " COLLATE " + kExact.for_both();
+  if (column.collation == kBinaryCollationAlias)
+    text += " COLLATE " + kBinaryCollation.as_versioned_comments();
   else if (!column.collation.empty())
     text += (column.collation.find('_') == std::string::npos ? " CHARACTER SET " : " COLLATE ") + column.collation;
   text += column.not_null ? " NOT NULL" : " NULL";
@@ -117,15 +118,15 @@ std::string server_definition(const ColumnShape& column) {
 }  // namespace
 
 std::string render(std::string_view text, const MysqlOptions& options) {
-  return backends::render_sql(text, {{"exact", kExact.for_both()},
-                                     {"collation", kUsual.for_both()},
+  return backends::render_sql(text, {{"exact", kBinaryCollation.as_versioned_comments()},
+                                     {"collation", kDefaultCollation.as_versioned_comments()},
                                      {"json", options.text_payload ? "LONGTEXT" : "JSON"},
                                      {"claim_key", options.full_indexes ? ", retry_count" : ""}});
 }
 
 std::string without_comments(std::string text, bool mariadb) {
-  for (const Collation& one : {kExact, kUsual})
-    text = replaced_everywhere(std::move(text), one.for_both(), mariadb ? one.mariadb : one.mysql);
+  for (const Collation& one : {kBinaryCollation, kDefaultCollation})
+    text = replaced_everywhere(std::move(text), one.as_versioned_comments(), mariadb ? one.mariadb : one.mysql);
   return text;
 }
 
@@ -135,16 +136,19 @@ std::string current_schema(const MysqlOptions& options) {
   return script;
 }
 
-bool is_exact(std::string_view collation) { return collation == kExact.mysql || collation == kExact.mariadb; }
+bool is_binary_collation(std::string_view collation) {
+  return collation == kBinaryCollation.mysql || collation == kBinaryCollation.mariadb;
+}
 
-backends::ShapeRules shape_rules(const MysqlOptions& options) {
-  return {.script = replaced_everywhere(current_schema(options), kExact.for_both(), kExactName),
-          .escapes = true,
-          .read = read_server_table,
-          .type_for = server_type_for,
-          .collation_for = server_collation_for,
+backends::DriftCheckRules shape_rules(const MysqlOptions& options) {
+  return {.script = replaced_everywhere(current_schema(options), kBinaryCollation.as_versioned_comments(),
+                                        kBinaryCollationAlias),
+          .has_backslash_escapes = true,
+          .read = read_table_shape,
+          .type_holding_both = repaired_type_for,
+          .required_collation = repaired_collation_for,
           .cause = "Hibernate's ddl-auto=update and GORM's AutoMigrate do that to a table that an entity maps",
-          .keeps_outbox = !options.convert};
+          .leaves_user_outbox_as_is = !options.convert};
 }
 
 void mend_table(Statements& statements, const backends::TableDrift& drift) {
@@ -152,21 +156,21 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
   const auto run = [&](const std::string& sql) { statements.driver().execute(sql, "repair " + table); };
   std::vector<std::string> changes;
   for (const backends::ColumnDrift& column : drift.columns) {
-    const ColumnShape& mended = column.mended;
+    const ColumnShape& repaired = column.repaired;
     if (column.nulls.count != 0) {
       // The default is set first, or running writers would add more such rows before the table is altered.
-      if (!mended.default_value.starts_with('('))
-        run("ALTER TABLE " + table + " ALTER `" + mended.name + "` SET DEFAULT " + mended.default_value);
-      run("UPDATE " + table + " SET `" + mended.name + "` = " + mended.default_value + " WHERE `" + mended.name +
+      if (!repaired.default_value.starts_with('('))
+        run("ALTER TABLE " + table + " ALTER `" + repaired.name + "` SET DEFAULT " + repaired.default_value);
+      run("UPDATE " + table + " SET `" + repaired.name + "` = " + repaired.default_value + " WHERE `" + repaired.name +
           "` IS NULL");
     }
-    changes.push_back((column.real ? "MODIFY " : "ADD ") + server_definition(mended));
-    if (mended.name == "id" && drift.real.primary_key.empty()) changes.push_back("ADD PRIMARY KEY (id)");
+    changes.push_back((column.real ? "MODIFY " : "ADD ") + column_definition_sql(repaired));
+    if (repaired.name == "id" && drift.real.primary_key.empty()) changes.push_back("ADD PRIMARY KEY (id)");
   }
   for (const backends::KeyDrift& key : drift.keys)
     changes.push_back("DROP KEY " + key.wanted.name + ", ADD " + key.wanted.text);
-  if (drift.archived_id != 0)
-    changes.push_back("AUTO_INCREMENT = " + std::to_string(static_cast<std::uint64_t>(drift.archived_id) + 1));
+  if (drift.reusable_archived_id != 0)
+    changes.push_back("AUTO_INCREMENT = " + std::to_string(static_cast<std::uint64_t>(drift.reusable_archived_id) + 1));
   run("ALTER TABLE " + table + " " + backends::list_of(changes));
 }
 

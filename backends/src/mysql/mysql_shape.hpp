@@ -14,9 +14,9 @@ namespace waybill::mysql {
 /// Returns all migrations as one script.
 [[nodiscard]] std::string current_schema(const MysqlOptions& options);
 /// Returns whether the collation compares byte by byte, including trailing blanks.
-[[nodiscard]] bool is_exact(std::string_view collation);
+[[nodiscard]] bool is_binary_collation(std::string_view collation);
 
-[[nodiscard]] backends::ShapeRules shape_rules(const MysqlOptions& options);
+[[nodiscard]] backends::DriftCheckRules shape_rules(const MysqlOptions& options);
 /// Implements InitRun::Steps::mend. The server refuses a change that would truncate a value.
 void mend_table(Statements& statements, const backends::TableDrift& drift);
 

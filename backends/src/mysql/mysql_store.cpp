@@ -14,7 +14,7 @@ bool Store::apply_rules() {
   return apply_server_rules(*this, options_, options_.host + ":" + std::to_string(options_.port) + options_.database);
 }
 
-std::string_view Store::missing_replay_index() {
+std::string_view Store::missing_replay_index_ddl() {
   return indexes_of(rows(), "biz_outbox_event").contains("idx_published") ? "" : kPublishedIndexSql;
 }
 

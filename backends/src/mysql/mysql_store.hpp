@@ -17,11 +17,13 @@ class Store final : public remote::Store {
   [[nodiscard]] const MysqlOptions& options() const noexcept { return options_; }
   [[nodiscard]] Connection& connection() { return static_cast<Connection&>(remote::Store::connection()); }
 
-  void before_append(std::span<const NewEvent> events) override { digits_.look(table().upkeep(), events); }
+  void before_append(std::span<const NewEvent> events) override {
+    json_rounding_warner_.look(table().upkeep(), events);
+  }
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
   bool has_indexed_backlog(Statements& view) override;
-  std::string_view missing_replay_index() override;
+  std::string_view missing_replay_index_ddl() override;
 
  private:
   std::unique_ptr<remote::Connection> connect() override { return std::make_unique<Connection>(options_); }
@@ -29,7 +31,7 @@ class Store final : public remote::Store {
   bool apply_rules() override;
 
   MysqlOptions options_;
-  DigitWatch digits_{options_.log};
+  DigitWatch json_rounding_warner_{options_.log};
 };
 
 void create_subscription_tables(Store& store);

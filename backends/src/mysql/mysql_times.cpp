@@ -92,7 +92,7 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   // Otherwise subscriptions would take each event whose create_time now reads differently for a new one.
   if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
   notes::kTimeZone.write(statements, to.name());
-  transaction.commit_or_fail();
+  transaction.commit_or_throw_storage_error();
   return true;
 }
 
@@ -110,12 +110,12 @@ std::string time_default_sql(const std::string& table, const std::string& column
 
 void set_time_defaults(Connection& connection, Timestamp now) {
   Statements& statements = connection.statements();
-  const Zone zone = statements.driver().own_zone ? statements.driver().own_zone : zone_or_utc("");
+  const Zone zone = statements.driver().event_tables_zone ? statements.driver().event_tables_zone : zone_or_utc("");
   const bool is_fixed = has_no_future_offset_changes(*zone, now);
   for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
     if (time.default_text.empty()) continue;
     const bool was_fixed = time.default_text.find("elt(") == std::string::npos;
-    if (is_fixed && was_fixed && offset_of_default(statements, time) == zone->offset_at(now)) continue;
+    if (is_fixed && was_fixed && utc_offset_of_default(statements, time) == zone->offset_at(now)) continue;
     // Writers queue up behind an ALTER that waits for somebody's transaction.
     connection.execute("SET @waybill_table_wait = @@lock_wait_timeout, lock_wait_timeout = 2");
     connection.change_schema(time_default_sql(time.table, time.column, *zone, now));
@@ -125,13 +125,14 @@ void set_time_defaults(Connection& connection, Timestamp now) {
 
 namespace {
 
-class ServerTimes final : public backends::StoreTimes {
+class MysqlStoreTimes final : public backends::StoreTimes {
  public:
-  ServerTimes(Store& store, OpenMode mode) : store_(store), is_ours_(store.table().traits().archive) {
+  MysqlStoreTimes(Store& store, OpenMode mode) : store_(store), is_waybill_table_(store.table().traits().archive) {
     // A user's table has a zone of its own, and leaves those of waybill as they are.
-    if (!is_ours_ || (!driver().own_zone && mode != OpenMode::create)) return;
+    if (!is_waybill_table_ || (!driver().event_tables_zone && mode != OpenMode::create)) return;
     const Zone asked = driver().writers_zone;
-    const std::optional<std::string> noted = store_.guarded("time zone", [&] { return noted_zone(base()); });
+    const std::optional<std::string> noted =
+        store_.guarded("time zone", [&] { return noted_zone(connection_statements()); });
     const bool moves = noted && is_move(asked, *noted, store_.now());
     if (moves && !noted->empty() && mode != OpenMode::create)
       throw ConfigError("time_zone=" + asked->name() + ": '" + store_.options().database + "' keeps its times in " +
@@ -147,43 +148,49 @@ class ServerTimes final : public backends::StoreTimes {
            (options.table ? options.table->table : "");
   }
 
-  bool is_zone_told() const override {
-    return is_ours_ ? driver().own_zone != nullptr : backends::is_zone_told(driver(), *store_.options().table);
+  bool is_zone_configured() const override {
+    return is_waybill_table_ ? driver().event_tables_zone != nullptr
+                             : backends::is_zone_configured(driver(), *store_.options().table);
   }
 
   Offsets offsets() override {
-    if (!is_ours_) return offsets_on_server(base(), *store_.options().table, store_.now_in_transaction());
-    const Zone& zone = driver().own_zone;
-    return {zone ? zone->offset_at(store_.now_in_transaction()) : Duration{0}, server_offset(base()), zone != nullptr};
+    if (!is_waybill_table_)
+      return offsets_on_server(connection_statements(), *store_.options().table, store_.now_in_transaction());
+    const Zone& zone = driver().event_tables_zone;
+    return {zone ? zone->offset_at(store_.now_in_transaction()) : Duration{0}, server_offset(connection_statements()),
+            zone != nullptr};
   }
 
   std::vector<Finding> findings() override {
-    if (!is_ours_) return {};
-    const Duration offset = own_zone()->offset_at(store_.now_in_transaction());
-    for (const WaybillTimeColumn& time : own_times(base())) {
+    if (!is_waybill_table_) return {};
+    const Duration offset = event_tables_zone()->offset_at(store_.now_in_transaction());
+    for (const WaybillTimeColumn& time : own_times(connection_statements())) {
       if (time.default_text.empty() || time.column != "create_time") continue;
-      if (const Duration given = offset_of_default(base(), time); given != offset)
+      if (const Duration given = utc_offset_of_default(connection_statements(), time); given != offset)
         return {{Finding::Level::warning, "time-defaults",
-                 time.table + " is read in the time zone " + own_zone()->name() +
+                 time.table + " is read in the time zone " + event_tables_zone()->name() +
                      ", but an INSERT without create_time " + "gets a time in " + format_offset(given),
                  "run `waybill init` with this store's URL: it sets the columns' defaults"}};
     }
     return {};
   }
 
-  void follow_zone() override {
+  void reload_time_zone() override {
     constexpr unsigned kServerGone = 2006;
     store_.guarded("time zone", [&] {
-      const std::string noted = noted_zone(base()).value_or("");
+      const std::string noted = noted_zone(connection_statements()).value_or("");
       // A connection's statements are made for one zone. The store answers this error with a new connection.
-      if (!noted.empty() && noted != own_zone()->name()) throw_error(kServerGone, "", "the time zone has changed");
+      if (!noted.empty() && noted != event_tables_zone()->name())
+        throw_error(kServerGone, "", "the time zone has changed");
     });
   }
 
  private:
-  [[nodiscard]] Statements& base() const { return store_.connection().statements(); }
-  [[nodiscard]] const backends::Driver& driver() const { return base().driver(); }
-  [[nodiscard]] Zone own_zone() const { return driver().own_zone ? driver().own_zone : zone_or_utc(""); }
+  [[nodiscard]] Statements& connection_statements() const { return store_.connection().statements(); }
+  [[nodiscard]] const backends::Driver& driver() const { return connection_statements().driver(); }
+  [[nodiscard]] Zone event_tables_zone() const {
+    return driver().event_tables_zone ? driver().event_tables_zone : zone_or_utc("");
+  }
   void log_message(LogLevel level, const std::string& what) const {
     if (store_.options().log) store_.options().log(level, what);
   }
@@ -196,7 +203,7 @@ class ServerTimes final : public backends::StoreTimes {
       try {
         Connection connection(patient);
         if (move_tables(connection, noted, to)) log_message(LogLevel::info, "moved " + move_in_words(noted, to));
-        return follow_zone();
+        return reload_time_zone();
       } catch (const StorageError& error) {
         if (error.code() == ErrorCode::busy && tries < kMostTries) continue;
         throw StorageError(error.code(), "move '" + patient.database + "' to the time zone " + to.name() +
@@ -218,13 +225,13 @@ class ServerTimes final : public backends::StoreTimes {
   }
 
   Store& store_;
-  bool is_ours_;  ///< Only the outbox and the table of messages have an archive.
+  bool is_waybill_table_;  ///< Only the outbox and the table of messages have an archive.
 };
 
 }  // namespace
 
 std::unique_ptr<backends::StoreTimes> times_of(Store& store, OpenMode mode) {
-  return std::make_unique<ServerTimes>(store, mode);
+  return std::make_unique<MysqlStoreTimes>(store, mode);
 }
 
 }  // namespace waybill::mysql

@@ -23,7 +23,7 @@ std::string datetime_literal(Timestamp time) {
 }
 
 /// Returns SQL for TimeZone::to_steady(). It covers the next ten years, which no connection outlives.
-std::string to_steady_time_sql(const TimeZone& zone, const std::string& time, Timestamp now) {
+std::string to_monotonic_local_time_sql(const TimeZone& zone, const std::string& time, Timestamp now) {
   const auto moved = [&](Duration offset) {
     return time + " + INTERVAL " + std::to_string(offset / std::chrono::seconds{1}) + " SECOND";
   };
@@ -48,9 +48,9 @@ std::string to_steady_time_sql(const TimeZone& zone, const std::string& time, Ti
 /// with a time; all other times pass through Statement. Of phrases that begin alike, the longer comes first.
 ZoneRewrites rewrites_for_zone(const TimeZone& zone, Timestamp now) {
   return {{"UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND",
-           "(SELECT " + to_steady_time_sql(zone, "ahead", now) +
+           "(SELECT " + to_monotonic_local_time_sql(zone, "ahead", now) +
                " FROM (SELECT utc_timestamp(6) + INTERVAL ? MICROSECOND AS ahead) AS bound)"},
-          {"UTC_TIMESTAMP(6)", to_steady_time_sql(zone, "utc_timestamp(6)", now)},
+          {"UTC_TIMESTAMP(6)", to_monotonic_local_time_sql(zone, "utc_timestamp(6)", now)},
           {"TO_DAYS(create_time)", "TO_DAYS(" + to_utc_sql(zone, "create_time") + ")"},
           {"'1970-01-01', last_publish_time", "'1970-01-01', " + to_utc_sql(zone, "last_publish_time")}};
 }
@@ -64,7 +64,7 @@ std::string with_rewrites(std::string sql, const ZoneRewrites& phrases) {
 /// A user who has rights on the events alone still sees their columns, whose defaults tell whether they are in UTC.
 void require_utc_defaults(Statements& statements) {
   for (const WaybillTimeColumn& time : own_times(statements))
-    if (!time.default_text.empty() && offset_of_default(statements, time) != Duration{0})
+    if (!time.default_text.empty() && utc_offset_of_default(statements, time) != Duration{0})
       throw StorageError(ErrorCode::denied,
                          "the events of this database are not in UTC, and this user may not read their zone; GRANT "
                          "SELECT on waybill_note, or give the store's time_zone");
@@ -89,10 +89,10 @@ backends::Driver driver_in_zone(MYSQL* mysql, const std::string& asked, Timestam
   driver.writers_zone = TimeZone::named(asked);
   const std::optional<std::string> noted = noted_zone(in_utc);
   if (!noted && asked.empty()) require_utc_defaults(in_utc);
-  driver.own_zone = noted.value_or("").empty() ? driver.writers_zone : TimeZone::named(*noted);
-  if (!driver.own_zone || driver.own_zone->is_utc()) return driver;
-  const auto phrases = std::make_shared<const ZoneRewrites>(rewrites_for_zone(*driver.own_zone, now));
-  driver.prepare_in_zone = [mysql, witness, phrases, zone = driver.own_zone](std::string sql) {
+  driver.event_tables_zone = noted.value_or("").empty() ? driver.writers_zone : TimeZone::named(*noted);
+  if (!driver.event_tables_zone || driver.event_tables_zone->is_utc()) return driver;
+  const auto phrases = std::make_shared<const ZoneRewrites>(rewrites_for_zone(*driver.event_tables_zone, now));
+  driver.prepare_in_zone = [mysql, witness, phrases, zone = driver.event_tables_zone](std::string sql) {
     return prepare_in(mysql, with_rewrites(std::move(sql), *phrases), zone, witness);
   };
   return driver;
@@ -122,7 +122,7 @@ std::vector<WaybillTimeColumn> own_times(Statements& statements) {
   });
 }
 
-Duration offset_of_default(Statements& statements, const WaybillTimeColumn& time) {
+Duration utc_offset_of_default(Statements& statements, const WaybillTimeColumn& time) {
   const auto ask = statements.prepare(sql::mysql::default_offset, {{"default", time.default_text}});
   return std::chrono::seconds{first_integer(*ask).value_or(0)};
 }

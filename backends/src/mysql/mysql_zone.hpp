@@ -37,6 +37,6 @@ struct WaybillTimeColumn {
 };
 [[nodiscard]] std::vector<WaybillTimeColumn> own_times(Statements& statements);
 /// Returns the UTC offset of the times that the column's default produces now.
-[[nodiscard]] Duration offset_of_default(Statements& statements, const WaybillTimeColumn& time);
+[[nodiscard]] Duration utc_offset_of_default(Statements& statements, const WaybillTimeColumn& time);
 
 }  // namespace waybill::mysql

@@ -11,10 +11,10 @@ namespace {
 
 constexpr const char* kFindingName = "row-security";
 
-std::optional<Finding> hidden_rows(Statements& statements, const std::vector<std::string>& tables, bool from_changes) {
+std::optional<Finding> hidden_rows(Statements& statements, const std::vector<std::string>& tables, bool is_for_writes) {
   std::string names;
   for (const std::string& table : tables) names += (names.empty() ? "" : "\n") + dialect().quoted_table(table);
-  const Query row(statements.get(sql::postgres::hidden_rows).add(names, from_changes));
+  const Query row(statements.get(sql::postgres::hidden_rows).add(names, is_for_writes));
   if (!row->next() || row->is_null(0)) return std::nullopt;
   const std::string role(row->text(2));
   return Finding{Finding::Level::error, kFindingName,
@@ -40,17 +40,18 @@ std::string search_path_sql(const PostgresOptions& options, bool is_local) {
 
 std::vector<std::string> tables_in_use(backends::Table& table) {
   std::vector<std::string> tables{unquoted(table.upkeep().texts().table)};
-  for (const remote::NeededRights& one : remote::tables_of_relay(table)) tables.push_back(unquoted(one.table));
+  for (const remote::RequiredPrivileges& one : remote::privileges_on_own_tables(table))
+    tables.push_back(unquoted(one.table));
   return tables;
 }
 
-void require_all_rows(Statements& statements, const std::vector<std::string>& tables, OpenMode mode) {
+void require_no_hidden_rows(Statements& statements, const std::vector<std::string>& tables, OpenMode mode) {
   if (const std::optional<Finding> hidden = hidden_rows(statements, tables, mode != OpenMode::read_only))
     throw StorageError(ErrorCode::denied, hidden->detail + "; " + hidden->advice);
 }
 
-void require_visible_version(Statements& statements) {
-  if (schema_version(statements) == 0) require_all_rows(statements, {"waybill_schema"}, OpenMode::read_only);
+void require_schema_version_visible(Statements& statements) {
+  if (schema_version(statements) == 0) require_no_hidden_rows(statements, {"waybill_schema"}, OpenMode::read_only);
 }
 
 // A monitor may have privileges that it does not use, so rows that are hidden from changes alone are a warning.

@@ -18,9 +18,9 @@ namespace waybill::postgres {
 /// Throws StorageError `denied` if row-level security may hide rows of these tables from the role's queries, or, unless
 /// the mode is read_only, from its changes. The setting row_security = off would also refuse a policy that admits all
 /// rows, and break the application's triggers.
-void require_all_rows(Statements& statements, const std::vector<std::string>& tables, OpenMode mode);
+void require_no_hidden_rows(Statements& statements, const std::vector<std::string>& tables, OpenMode mode);
 /// Throws the same if the store only seems to have no tables, because the rows of waybill_schema are hidden.
-void require_visible_version(Statements& statements);
+void require_schema_version_visible(Statements& statements);
 [[nodiscard]] Finding row_security_finding(Statements& statements, const std::vector<std::string>& tables);
 
 }  // namespace waybill::postgres

@@ -9,22 +9,22 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::string_view kTitle = "-- waybill backup for PostgreSQL of ";
-constexpr std::string_view kDelete = "DELETE FROM ";
-constexpr std::string_view kEndOfRows = "\\.";
+constexpr std::string_view kDumpTitle = "-- waybill backup for PostgreSQL of ";
+constexpr std::string_view kDumpDelete = "DELETE FROM ";
+constexpr std::string_view kCopyEndMarker = "\\.";
 
 /// A connection for COPY, which is not sent in a pipeline.
-class Copier {
+class CopyConnection {
  public:
-  Copier(const PostgresOptions& options, OpenMode mode)
+  CopyConnection(const PostgresOptions& options, OpenMode mode)
       : connection(remote::patient(remote::in_mode(options, mode), remote::kDumpTimeout)) {
-    require_visible_version(connection.statements());
+    require_schema_version_visible(connection.statements());
     require_current(connection.statements(), "the database");
     connection.pipeline().use_savepoints();  // Counting the events goes on after some errors.
     (void)PQsetnonblocking(connection.handle(), 0);
   }
 
-  void begin(const std::string& sql) const { expect(PQexec(connection.handle(), sql.c_str())); }
+  void begin(const std::string& sql) const { throw_if_failed(PQexec(connection.handle(), sql.c_str())); }
   /// Returns false after the last row.
   bool read(std::string& row) const {
     char* bytes = nullptr;
@@ -35,7 +35,7 @@ class Copier {
     return count > 0;
   }
   void write(std::string row) const {
-    const bool ends = row == kEndOfRows;
+    const bool ends = row == kCopyEndMarker;
     row += '\n';
     if ((ends ? PQputCopyEnd(connection.handle(), nullptr)
               : PQputCopyData(connection.handle(), row.data(), static_cast<int>(row.size()))) != 1)
@@ -46,12 +46,12 @@ class Copier {
   Connection connection;
 
  private:
-  static void expect(PGresult* answer) {
+  static void throw_if_failed(PGresult* answer) {
     const Result result(answer, PQclear);
     if (PQresultStatus(answer) == PGRES_FATAL_ERROR) throw error_of(answer);
   }
   void end() const {
-    while (PGresult* result = PQgetResult(connection.handle())) expect(result);
+    while (PGresult* result = PQgetResult(connection.handle())) throw_if_failed(result);
   }
 };
 
@@ -79,11 +79,11 @@ void require_replaceable(Statements& statements, const std::string& table, bool 
     throw StorageError(ErrorCode::schema, "the backup has rows for " + table +
                                               ", which does not exist here; create it, "
                                               "and run `waybill init` for it; nothing was restored");
-  require_all_rows(statements, {name}, OpenMode::read_write);
+  require_no_hidden_rows(statements, {name}, OpenMode::read_write);
   if (!replace) {
     // Without the lock, a row could be committed after the table was found empty, and be deleted.
     statements.driver().execute("LOCK TABLE " + table + " IN SHARE ROW EXCLUSIVE MODE", "restore");
-    remote::require_empty(statements, table);
+    remote::require_empty_table(statements, table);
   }
   if (const auto other = first_text(statements.get(sql::postgres::referring_table).add(table)))
     throw StorageError(ErrorCode::invalid,
@@ -96,26 +96,26 @@ void require_replaceable(Statements& statements, const std::string& table, bool 
 namespace waybill {
 
 BackupFacts back_up(const PostgresOptions& store, const BackupFile& file) {
-  backends::DraftFile draft(file);
-  postgres::Copier copier(store, OpenMode::read_only);
+  backends::AtomicFileWriter draft(file);
+  postgres::CopyConnection copier(store, OpenMode::read_only);
   backends::Statements& statements = copier.connection.statements();
   copier.connection.pipeline().begin("REPEATABLE READ, READ ONLY");
   const std::vector<std::string> tables = remote::dumped_tables(statements, store.table);
-  postgres::require_all_rows(statements, tables, OpenMode::read_only);
+  postgres::require_no_hidden_rows(statements, tables, OpenMode::read_only);
   postgres::require_readable_sequences(statements, tables);
   const BackupFacts facts{format_time(copier.connection.now()), count_stored_events(statements, store.table), {}};
-  remote::DumpWriter dump(draft, postgres::kTitle, facts.taken);
+  remote::DumpWriter dump(draft, postgres::kDumpTitle, facts.taken);
   dump.write("BEGIN; SET LOCAL client_encoding = 'UTF8'; SET LOCAL DateStyle = 'ISO';");
   for (const std::string& name : tables) {
     const std::string table = statements.driver().dialect->quoted_table(name);
     const backends::Query about(statements.get(sql::postgres::dumped_table).add(table));
     (void)about->next();
     const std::string copy = "COPY " + table + " (" + std::string(about->text(0)) + ")";
-    dump.write(std::string(postgres::kDelete) + table + ";");
+    dump.write(std::string(postgres::kDumpDelete) + table + ";");
     dump.write(copy + " FROM stdin;");
     copier.begin("COPY (SELECT " + std::string(about->text(0)) + " FROM " + table + ") TO STDOUT");
     for (std::string row; copier.read(row);) dump.write(row);
-    dump.write(std::string(postgres::kEndOfRows));
+    dump.write(std::string(postgres::kCopyEndMarker));
     if (!about->is_null(1)) dump.write(std::string(about->text(1)));
   }
   dump.write("COMMIT;");
@@ -128,31 +128,32 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
   std::vector<std::string> tables;
   bool in_rows = false;
   const auto is_row = [&](const std::string& line) {
-    return std::exchange(in_rows, in_rows ? line != postgres::kEndOfRows : line.starts_with("COPY "));
+    return std::exchange(in_rows, in_rows ? line != postgres::kCopyEndMarker : line.starts_with("COPY "));
   };
-  const std::string taken = remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [&](const std::string& line) {
-    const std::size_t name = postgres::kDelete.size();
-    if (!is_row(line) && line.starts_with(postgres::kDelete))
-      tables.push_back(line.substr(name, line.size() - name - 1));
-  });
+  const std::string taken =
+      remote::read_dump(file.path, postgres::kDumpTitle, "PostgreSQL", [&](const std::string& line) {
+        const std::size_t name = postgres::kDumpDelete.size();
+        if (!is_row(line) && line.starts_with(postgres::kDumpDelete))
+          tables.push_back(line.substr(name, line.size() - name - 1));
+      });
   if (schema_version(postgres::Connection(store).statements()) == 0)
     (void)open_postgres(remote::in_mode(store, OpenMode::create));
-  postgres::Copier copier(store, OpenMode::read_write);
+  postgres::CopyConnection copier(store, OpenMode::read_write);
   backends::Statements& statements = copier.connection.statements();
   remote::Transaction transaction(copier.connection);
   // All are looked at first, since a trigger fills a table of copies as its original is restored.
   for (const std::string& table : tables) postgres::require_replaceable(statements, table, file.replace);
   bool has_forgotten_ids = false;
-  (void)remote::read_dump(file.path, postgres::kTitle, "PostgreSQL", [&](const std::string& line) {
+  (void)remote::read_dump(file.path, postgres::kDumpTitle, "PostgreSQL", [&](const std::string& line) {
     if (is_row(line)) return copier.write(line);
     if (in_rows) return copier.begin(line);
     if (line.starts_with("SELECT"))  // The SELECT returns a row if the sequence was behind the backup.
       for (const std::string& raise : backends::split_at(line, "; "))
         has_forgotten_ids = first_integer(*statements.driver().prepare(raise)) || has_forgotten_ids;
-    if (line.starts_with(postgres::kDelete)) statements.driver().execute(line, "restore");
+    if (line.starts_with(postgres::kDumpDelete)) statements.driver().execute(line, "restore");
   });
   record_restore(statements, copier.connection.now(), taken);
-  if (has_forgotten_ids) backends::renumber_lost_keys(statements, copier.connection.now());
+  if (has_forgotten_ids) backends::renumber_keys_after_restore(statements, copier.connection.now());
   BackupFacts facts{taken, count_stored_events(statements, store.table), {}};
   copier.connection.commit();
   return facts;

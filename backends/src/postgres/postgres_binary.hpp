@@ -16,7 +16,7 @@ using backends::uuid_text;
 inline constexpr Timestamp kServerEpoch = std::chrono::sys_days{std::chrono::year{2000} / 1 / 1};
 
 /// Numbers and times come in network byte order, in as many bytes as their type has.
-[[nodiscard]] inline std::int64_t signed_number(std::string_view bytes) {
+[[nodiscard]] inline std::int64_t read_big_endian_signed(std::string_view bytes) {
   std::uint64_t number = !bytes.empty() && (static_cast<unsigned char>(bytes.front()) & 0x80U) != 0 ? ~0ULL : 0;
   for (const char c : bytes) number = number << 8U | static_cast<unsigned char>(c);
   return static_cast<std::int64_t>(number);
@@ -26,7 +26,9 @@ inline constexpr Timestamp kServerEpoch = std::chrono::sys_days{std::chrono::yea
 /// decimal places, and those digits.
 [[nodiscard]] inline std::string numeric_text(std::string_view bytes) {
   constexpr std::int64_t kNegative = 0x4000;
-  const auto field = [&](std::int64_t at) { return signed_number(bytes.substr(static_cast<std::size_t>(2 * at), 2)); };
+  const auto field = [&](std::int64_t at) {
+    return read_big_endian_signed(bytes.substr(static_cast<std::size_t>(2 * at), 2));
+  };
   const std::int64_t first_power = field(1);
   const auto group = [&](std::int64_t power) {
     const std::int64_t at = first_power - power;

@@ -18,50 +18,50 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr int kPlainColumn = 27;  // The column of `claim_new` that says whether it could do the claim.
-constexpr unsigned kLongestPause = 64;
+constexpr int kCouldClaimColumnIndex = 27;  // The column of `claim_new` that says whether it could do the claim.
+constexpr unsigned kMaxSkippedDirectClaims = 64;
 
-struct DirectResult {
+struct DirectClaimResult {
   std::vector<SettleStatus> settled;
   std::optional<ClaimResult> claimed;  ///< The result is empty if the claim is still to be done.
 };
 
-void refresh_floors(Store& store) {
+void refresh_scan_floors(Store& store) {
   // The rows of a user's table get into its delivery table in any order, so that has no floor.
-  if (store.table().traits().other_writers) store.connection().floors().refresh(store.rows());
+  if (store.table().traits().has_external_writers) store.connection().floors().refresh(store.rows());
 }
 
 bool can_use_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const auto is_plain = [&](const Settlement& one) {
     const Token& first = settlements.front().token;
     return one.command == Command::succeed && one.token.version == first.version && one.token.owner == first.owner &&
-           !store.memory().settled_apart.contains(one.token.id);
+           !store.state_between_calls().ids_to_settle_separately.contains(one.token.id);
   };
-  unsigned& skipped = store.direct_claims().skipped;
-  if (skipped != 0) {
-    --skipped;
+  unsigned& claims_left_to_skip = store.direct_claims().claims_left_to_skip;
+  if (claims_left_to_skip != 0) {
+    --claims_left_to_skip;
     return false;
   }
-  return store.table().traits().other_writers && request.restriction == nullptr && !request.probe &&
+  return store.table().traits().has_external_writers && request.restriction == nullptr && !request.probe &&
          request.partitions.all() && accepts_all(request.routes) && !store.scanner().cursor().engaged() &&
-         store.passed_rows().ids.empty() && std::all_of(settlements.begin(), settlements.end(), is_plain);
+         store.refused_row_state().ids.empty() && std::all_of(settlements.begin(), settlements.end(), is_plain);
 }
 
 std::optional<ClaimResult> read_claimed(Statement& claim, const ClaimRequest& request) {
   ClaimResult result;
   for (const Query row(claim); row->next();) {
-    if (row->integer(kPlainColumn) == 0) return std::nullopt;
+    if (row->integer(kCouldClaimColumnIndex) == 0) return std::nullopt;
     if (!row->is_null(0)) result.events.push_back(backends::read_event(*row));
-    result.next_due = row->optional_time(kPlainColumn + 1);
+    result.next_due = row->optional_time(kCouldClaimColumnIndex + 1);
   }
   if (result.events.size() == request.limit) result.next_due.reset();
   std::sort(result.events.begin(), result.events.end(), [](const Event& a, const Event& b) { return a.id < b.id; });
   return result;
 }
 
-DirectResult run_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
-  auto& settle = static_cast<Prepared&>(store.rows().get(sql::postgres::settle_successes));
-  auto& claim = static_cast<Prepared&>(store.rows().get(sql::postgres::claim_new));
+DirectClaimResult run_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+  auto& settle = static_cast<PreparedStatement&>(store.rows().get(sql::postgres::settle_successes));
+  auto& claim = static_cast<PreparedStatement&>(store.rows().get(sql::postgres::claim_new));
   std::vector<Request*> requests;
   if (!settlements.empty()) {
     std::string ids;
@@ -80,11 +80,11 @@ DirectResult run_direct_claim(Store& store, std::span<const Settlement> settleme
     // A row that somebody has locked is left to the usual way, which does not wait for it.
     connection.pipeline().run(requests, settlements.empty() ? "" : "SELECT set_config('lock_timeout', '100', true)");
   } catch (const ServerError& error) {
-    if (error.traits().leaves_outcome_open) throw remote::LostCommit(error);
+    if (error.traits().leaves_outcome_open) throw remote::CommitOutcomeUnknown(error);
     if (error.traits().breaks_connection) throw;
     return {};
   }
-  DirectResult done{{}, read_claimed(claim.fetched(), request)};
+  DirectClaimResult done{{}, read_claimed(claim.fetched(), request)};
   if (settlements.empty()) return done;
   const std::vector<std::int64_t> ids = integers(settle.fetched());
   std::unordered_set<std::int64_t> applied(ids.begin(), ids.end());
@@ -95,9 +95,9 @@ DirectResult run_direct_claim(Store& store, std::span<const Settlement> settleme
 
 // Recovers from a round trip whose answer, with the claimed ids, was lost. No other connection claims under this
 // owner's name, so its newest leases are those events.
-DirectResult after_lost_answer(Store& store, std::span<const Settlement> settlements, const std::string& owner,
-                               Timestamp since) {
-  DirectResult done{remote::settle_apart(store, settlements), ClaimResult{}};
+DirectClaimResult recover_from_lost_reply(Store& store, std::span<const Settlement> settlements,
+                                          const std::string& owner, Timestamp since) {
+  DirectClaimResult done{remote::settle_separately(store, settlements), ClaimResult{}};
   done.claimed->more = true;
   done.claimed->events = store.read("claim", [&] {
     return rows_of(store.rows().get(sql::postgres::claimed_since).add(owner, since), backends::read_event);
@@ -109,46 +109,48 @@ DirectResult after_lost_answer(Store& store, std::span<const Settlement> settlem
 /// time.
 void update_state_after_direct_claim(Store& store, const ClaimRequest& request, const ClaimResult& result) {
   store.scanner().count_external_claim();
-  remote::Store::StateBetweenCalls& memory = store.memory();
-  memory.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
+  remote::Store::StateBetweenCalls& state_between_calls = store.state_between_calls();
+  state_between_calls.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
   if (result.events.empty()) return;
-  if (memory.change_tokens) memory.change_tokens->due = 0;
-  remote::follow_server_time(store, result);
+  if (state_between_calls.change_tokens) state_between_calls.change_tokens->due = 0;
+  remote::detect_server_clock_change(store, result);
 }
 
-DirectResult try_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
+DirectClaimResult try_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const char* doing = settlements.empty() ? "claim" : "exchange";
-  Store::DirectClaims& state = store.direct_claims();
+  Store::DirectClaimState& state = store.direct_claims();
   Timestamp since{};
   const auto attempt = [&] {
     if (std::exchange(state.full_scan, request.full_scan) != request.full_scan)
-      store.connection().floors().sweep_soon();
-    refresh_floors(store);
-    if (!can_use_direct_claim(store, settlements, request)) return DirectResult{};
-    since = std::max(state.last_claim, store.connection().now() - kClockTolerance);
-    DirectResult done = run_direct_claim(store, settlements, request);
-    state.skipped = state.pause = done.claimed ? 0 : std::min(2 * state.pause + 1, kLongestPause);
+      store.connection().floors().request_full_scan();
+    refresh_scan_floors(store);
+    if (!can_use_direct_claim(store, settlements, request)) return DirectClaimResult{};
+    since = std::max(state.last_claim_time, store.connection().now() - kClockTolerance);
+    DirectClaimResult done = run_direct_claim(store, settlements, request);
+    state.claims_left_to_skip = state.last_skip_count =
+        done.claimed ? 0 : std::min(2 * state.last_skip_count + 1, kMaxSkippedDirectClaims);
     if (done.claimed) update_state_after_direct_claim(store, request, *done.claimed);
     return done;
   };
   try {
     return store.guarded(doing, attempt);
-  } catch (const remote::LostCommit& lost) {
-    return store.look_up(doing, lost, [&] { return after_lost_answer(store, settlements, request.owner, since); });
+  } catch (const remote::CommitOutcomeUnknown& lost) {
+    return store.resolve_unknown_commit(
+        doing, lost, [&] { return recover_from_lost_reply(store, settlements, request.owner, since); });
   }
 }
 
 }  // namespace
 
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
-  DirectResult done = try_direct_claim(store, settlements, request);
+  DirectClaimResult done = try_direct_claim(store, settlements, request);
   ExchangeResult result;
   if (done.settled.size() != settlements.size())
     result = remote::exchange_events(store, settlements, request);
   else
     result = {std::move(done.settled), done.claimed ? std::move(*done.claimed) : remote::claim_events(store, request)};
   for (const Event& event : result.claimed.events)
-    store.direct_claims().last_claim = std::max(store.direct_claims().last_claim, event.update_time);
+    store.direct_claims().last_claim_time = std::max(store.direct_claims().last_claim_time, event.update_time);
   return result;
 }
 
@@ -157,10 +159,11 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 }
 
 NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
-  const auto turn = store.take_turn();  // The floors are the connection's, so nobody else may raise them meanwhile.
+  const auto turn =
+      store.lock_connection();  // The floors are the connection's, so nobody else may raise them meanwhile.
   store.guarded("claim", [&] {
     store.connection().stop_listening();
-    refresh_floors(store);
+    refresh_scan_floors(store);
     // With ordering, the list must be complete, because an event that it lacks would be overtaken.
     if (request.most_blockers != 0) store.connection().floors().suspend();
   });

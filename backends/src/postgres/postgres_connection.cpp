@@ -24,10 +24,10 @@ namespace {
 using std::chrono::milliseconds;
 
 /// A statement that waits longer for a lock fails, and is retried.
-constexpr milliseconds kLongestLockWait{5000};
-constexpr std::size_t kStatementBytes = 16U << 20U;
+constexpr milliseconds kMaxLockTimeout{5000};
+constexpr std::size_t kMaxStatementBytes = 16U << 20U;
 
-class Writer final : public remote::BatchWriter {
+class PostgresBatchWriter final : public remote::BatchWriter {
  public:
   using BatchWriter::BatchWriter;
 
@@ -54,7 +54,8 @@ PGconn* connect_to(const PostgresOptions& options) {
   const auto settings = effective_settings(options.connection);
   const TlsOverrides tls = tls_overrides(settings);
   const int seconds = detail::parse_number<int>(settings.at("connect_timeout")).value_or(0);
-  const std::string password = remote::password_now(options, "", std::chrono::seconds{seconds > 0 ? seconds : 5});
+  const std::string password =
+      remote::fetch_current_password(options, "", std::chrono::seconds{seconds > 0 ? seconds : 5});
   const std::array<const char*, 9> keys{"fallback_application_name",
                                         "connect_timeout",
                                         "target_session_attrs",
@@ -110,16 +111,17 @@ Connection::Connection(const PostgresOptions& options)
 }
 
 void Connection::set_session(const PostgresOptions& options) {
-  const auto planner = [](bool is_report, std::string_view local) {
-    return render(sql::postgres::set_planner,
-                  {{"scans", is_report ? "on" : "off"}, {"plans", is_report ? "custom" : "generic"}, {"local", local}});
+  const auto planner = [](bool uses_default_planner, std::string_view local) {
+    return render(sql::postgres::set_planner, {{"scans", uses_default_planner ? "on" : "off"},
+                                               {"plans", uses_default_planner ? "custom" : "generic"},
+                                               {"local", local}});
   };
   Pipeline::Session session{options.timeout, false, {}, planner(true, "true"), planner(false, "true")};
   pipeline_.own(session);
   // A pooler makes up the process id that it tells its clients.
   session.is_pooled = is_pooled_ = statements_.integer(sql::postgres::backend_pid) != PQbackendPID(handle());
   const auto timeout = std::chrono::ceil<milliseconds>(options.timeout);
-  const std::string lock_wait = std::to_string(std::min(timeout / 2, kLongestLockWait).count());
+  const std::string lock_wait = std::to_string(std::min(timeout / 2, kMaxLockTimeout).count());
   const std::string_view local = is_pooled_ ? "true" : "false";
   const std::string limit = std::to_string(timeout.count());
   std::vector settings{
@@ -139,7 +141,7 @@ void Connection::limit_transactions(std::chrono::seconds limit) {
                                {{"local", is_pooled_ ? "true" : "false"}, {"seconds", std::to_string(limit.count())}}));
 }
 
-void Connection::require_claimable(Statements& rows) {
+void Connection::require_claimable_columns(Statements& rows) {
   if (!has_readable_columns_) require_readable_columns(rows);
   has_readable_columns_ = true;
 }
@@ -150,14 +152,14 @@ void Connection::begin() {
 }
 
 void Connection::listen() {
-  if (!watched_oid_) {
+  if (!watched_table_oid_) {
     Statement& trigger = statements_.get(sql::postgres::wake_trigger).add(watched_table_);
     const std::int64_t oid = is_pooled_ ? 0 : first_integer(trigger).value_or(0);
     if (oid != 0) pipeline_.execute("LISTEN waybill_" + std::to_string(oid));
-    watched_oid_ = oid;
+    watched_table_oid_ = oid;
   }
-  if (watched_oid_ == 0 || has_wake_lock_) return;
-  const auto holder = first_integer(statements_.get(sql::postgres::take_wake_lock).add(*watched_oid_));
+  if (watched_table_oid_ == 0 || has_wake_lock_) return;
+  const auto holder = first_integer(statements_.get(sql::postgres::take_wake_lock).add(*watched_table_oid_));
   has_wake_lock_ = holder == 2;
   // Most writers commit within moments. Each try in vain doubles the pause, which the store limits.
   const Duration pause =
@@ -169,13 +171,13 @@ void Connection::stop_listening() {
   if (std::exchange(has_wake_lock_, false)) pipeline_.defer("SELECT pg_advisory_unlock_all()");
 }
 
-Connection::Listening Connection::listening() noexcept {
-  if (watched_oid_.value_or(0) == 0) return {};
+Connection::NotificationSource Connection::notification_source() noexcept {
+  if (watched_table_oid_.value_or(0) == 0) return {};
   return {PQsocket(handle()), pipeline_.was_notified() ? Duration{0} : wake_lock_retry_delay_};
 }
 
 std::vector<AppendResult> insert_batch(Statements& statements, backends::Batch& batch) {
-  return Writer(batch, kStatementBytes).run(statements);
+  return PostgresBatchWriter(batch, kMaxStatementBytes).run(statements);
 }
 
 }  // namespace waybill::postgres

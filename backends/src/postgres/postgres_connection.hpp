@@ -22,12 +22,12 @@ class Connection final : public remote::Connection {
 
   [[nodiscard]] PGconn* handle() const noexcept { return handle_.get(); }
   [[nodiscard]] Pipeline& pipeline() noexcept { return pipeline_; }
-  [[nodiscard]] ClaimScanFloors& floors() noexcept { return floors_; }
+  [[nodiscard]] ClaimScanFloors& floors() noexcept { return scan_floors_; }
   /// Returns true behind a pooler, where nothing may be left in the session.
   [[nodiscard]] bool is_pooled() const noexcept { return is_pooled_; }
   /// Throws StorageError `schema` unless claims can read the columns of biz_outbox_event. It looks once, because the
   /// server ends a connection's statements when a column gets another type.
-  void require_claimable(Statements& rows);
+  void require_claimable_columns(Statements& rows);
   /// Lets writers commit without notifying, from the next statement on.
   void stop_listening();
 
@@ -38,7 +38,7 @@ class Connection final : public remote::Connection {
   void shorten_lock_wait() override { pipeline_.execute("SET LOCAL lock_timeout = '1s'"); }
   void limit_transactions(std::chrono::seconds limit) override;
   void listen() override;
-  Listening listening() noexcept override;
+  NotificationSource notification_source() noexcept override;
   std::vector<AppendResult> append(backends::Batch& batch) override { return insert_batch(statements_, batch); }
   std::vector<Finding> outbox_findings() override;
   std::vector<Finding> writer_findings(Statements& table) override;
@@ -50,12 +50,12 @@ class Connection final : public remote::Connection {
   Pipeline pipeline_{handle_.get()};
   SessionValues session_values_{clock()};
   Statements statements_;
-  ClaimScanFloors floors_{session_values_};
+  ClaimScanFloors scan_floors_{session_values_};
   bool is_pooled_{false};
   bool has_readable_columns_{false};
   std::string watched_table_;
   /// The table's OID is 0 if writers do not notify, and empty until that is known.
-  std::optional<std::int64_t> watched_oid_;
+  std::optional<std::int64_t> watched_table_oid_;
   bool has_wake_lock_{false};
   /// The pause before the next try for the wake lock. It is set while an open writer prevents getting the lock.
   std::optional<Duration> wake_lock_retry_delay_;

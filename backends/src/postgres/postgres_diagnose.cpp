@@ -16,7 +16,7 @@ namespace {
 
 // An outdated function is not reported as a warning, so that `doctor` still succeeds on a store of an earlier release.
 Finding function_finding(Statements& statements) {
-  Finding finding = checked_by_server(statements, "function");
+  Finding finding = run_server_side_check(statements, "function");
   if (finding.level != Finding::Level::warning) return finding;
   return {Finding::Level::ok, finding.name, finding.detail + "; " + finding.advice, {}};
 }
@@ -35,18 +35,18 @@ Finding wakeup_finding(Store& store) {
 std::vector<Finding> role_findings(Store& store) {
   Statements& plain = store.connection().statements();
   const auto role = [&] { return first_text(plain.get(sql::postgres::role_name)).value_or(""); };
-  const auto lacking_of = [&](const remote::NeededRights& needed) -> remote::LackingRights {
+  const auto lacking_of = [&](const remote::RequiredPrivileges& needed) -> remote::MissingPrivileges {
     const std::string table = plain.driver().dialect->quoted_table(unquoted(needed.table));
     const Query row(plain.get(sql::postgres::lacking_rights).add(table, needed.rights));
     if (!row->next()) return {};
     return {std::string(row->text(0)), std::string(row->text(1))};
   };
-  return remote::rights_findings(store.table(), role, lacking_of);
+  return remote::privilege_findings(store.table(), role, lacking_of);
 }
 
 }  // namespace
 
-Finding checked_by_server(Statements& statements, const char* name, const std::string& table) {
+Finding run_server_side_check(Statements& statements, const char* name, const std::string& table) {
   return backends::checked(name, [&]() -> Finding {
     const Query row(statements.named(std::string("check_") + name).add(table));
     if (!row->next()) return {Finding::Level::ok, name, "there is none", {}};
@@ -63,7 +63,7 @@ std::vector<Finding> Connection::outbox_findings() {
 
 std::vector<Finding> Connection::writer_findings(Statements& table) {
   std::vector<Finding> findings = own_writer_findings(table, shape_rules());
-  Finding sequence = checked_by_server(statements_, "sequence", table.texts().table);
+  Finding sequence = run_server_side_check(statements_, "sequence", table.texts().table);
   if (sequence.level == Finding::Level::warning) findings.push_back(std::move(sequence));
   return findings;
 }
@@ -73,16 +73,16 @@ std::vector<Finding> findings_of(Store& store) {
   Statements& rows = store.rows();
   Statements& plain = store.connection().statements();
   std::vector<Finding> findings{
-      checked_by_server(plain, "server"),
+      run_server_side_check(plain, "server"),
       schema_finding(rows),
       checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
       function_finding(plain),
       checked("clock", [&] { return backends::server_clock_finding(store.connection().now()); }),
       checked("leases", [&] { return lease_finding(rows, rows.get(sql::postgres::count_expired)); }),
-      checked_by_server(plain, "snapshot"),
-      checked_by_server(plain, "slots"),
-      checked_by_server(plain, "bloat", rows.texts().table),
-      checked_by_server(plain, "writes"),
+      run_server_side_check(plain, "snapshot"),
+      run_server_side_check(plain, "slots"),
+      run_server_side_check(plain, "bloat", rows.texts().table),
+      run_server_side_check(plain, "writes"),
       checked("row-security", [&] { return row_security_finding(plain, tables_in_use(store.table())); }),
       checked("wakeup", [&] { return wakeup_finding(store); })};
   for (Finding& finding : role_findings(store)) findings.push_back(std::move(finding));

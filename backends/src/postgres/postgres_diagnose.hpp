@@ -8,7 +8,7 @@
 namespace waybill::postgres {
 
 /// Runs the statement `check_NAME`, about that table if it asks for one.
-[[nodiscard]] Finding checked_by_server(backends::Statements& statements, const char* name,
-                                        const std::string& table = {});
+[[nodiscard]] Finding run_server_side_check(backends::Statements& statements, const char* name,
+                                            const std::string& table = {});
 
 }  // namespace waybill::postgres

@@ -18,9 +18,9 @@
 namespace waybill::postgres {
 namespace {
 
-using backends::letter_sql;
-using backends::RawKind;
+using backends::RawValueTag;
 using backends::TableFacts;
+using backends::tag_sql_literal;
 
 class PostgresColumnTimes final : public backends::ServerColumnTimes {
  public:
@@ -40,7 +40,7 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
   // Times beyond the years 1 to 9999, such as `infinity`, become the nearest time within them.
   std::string read(std::string_view name) const override {
     const std::string value = dialect_.in_row(column(name));
-    if (holds_counts(column(name))) {
+    if (holds_epoch_numbers(column(name))) {
       const std::string count = "CAST(" + value + " AS bigint)";
       return "(TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * CASE WHEN " + value + " < 0 THEN 0 ELSE " +
              sql_by_time_unit(value, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + " END)";
@@ -60,7 +60,7 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
         "TIMESTAMPTZ 'epoch' + INTERVAL '1 microsecond' * round(" +
         sql_by_time_unit(count, {count + " * 1000000", count + " * 1000", count, count + " / 1000"}) + ")";
     return "(SELECT CASE WHEN length(waybill_text) > 40 THEN NULL WHEN waybill_text ~ " +
-           std::string(backends::kCountPattern) + " THEN CASE WHEN " + count + " < 9223372036854775807 THEN " +
+           std::string(backends::kEpochNumberPattern) + " THEN CASE WHEN " + count + " < 9223372036854775807 THEN " +
            counted + " END WHEN waybill_text !~ " + backends::iso_time_pattern() + " THEN NULL WHEN waybill_text ~ " +
            backends::kOffsetPattern + " THEN CAST(waybill_text AS timestamptz) ELSE CAST(waybill_text AS timestamp)" +
            at_time_zone_clause_ + " END FROM (SELECT " + text + " AS waybill_text OFFSET 0) AS waybill_given)";
@@ -70,7 +70,7 @@ class PostgresColumnTimes final : public backends::ServerColumnTimes {
   // table's times, and a smaller integer column gets seconds.
   std::string written(std::string_view name, const std::string& value) const override {
     const std::string time = "CAST(" + value + " AS timestamptz)";
-    if (!holds_counts(column(name))) return is_zoneless(column(name)) ? time + at_time_zone_clause_ : time;
+    if (!holds_epoch_numbers(column(name))) return is_zoneless(column(name)) ? time + at_time_zone_clause_ : time;
     const std::string seconds = "GREATEST(waybill_micros / 1000000, 0)";
     std::string count = "LEAST(" + seconds + ", 2147483647)";
     // Before 1973, only seconds can be recognised by their magnitude.
@@ -92,9 +92,9 @@ class PostgresDialect final : public backends::Dialect {
   const Traits& traits() const noexcept override {
     static constexpr Traits kTraits{
         .now = "$now",
-        .null_time = "CAST(NULL AS timestamptz)",
+        .null_time_sql = "CAST(NULL AS timestamptz)",
         .integer_type = "bigint",
-        .flawed_status = "5",
+        .invalid_row_status_sql = "5",
         .primary_index = "",
         .trigger_advice =
             "run `waybill init` as a role that has the TRIGGER privilege on the table, or as its owner if a "
@@ -132,7 +132,7 @@ class PostgresDialect final : public backends::Dialect {
     return is_text ? "'" + value + "'" : value;
   }
   // Copies the filter word by word, keeping quoted parts whole, and quotes each column name that follows `t.`.
-  std::string filter_on(const TableFacts& facts, const std::string& filter) const override {
+  std::string normalized_filter_sql(const TableFacts& facts, const std::string& filter) const override {
     const auto is_in_name = [](unsigned char c) { return c >= 0x80 || c == '_' || std::isalnum(c) != 0; };
     std::string result;
     for (auto at = filter.begin(); at != filter.end();) {
@@ -150,14 +150,14 @@ class PostgresDialect final : public backends::Dialect {
     return "convert_from(decode('" + digits + "', 'hex'), 'UTF8')";
   }
 
-  std::string joined(const std::string& a, const std::string& b) const override { return a + " || " + b; }
+  std::string concat_sql(const std::string& a, const std::string& b) const override { return a + " || " + b; }
   std::string text_of(const std::string& value) const override { return "CAST(" + value + " AS text) COLLATE \"C\""; }
   std::string hex_of(const std::string& text) const override {
     return "encode(convert_to(" + text + ", 'UTF8'), 'hex')";
   }
   std::string as_comparable_text(const std::string& text) const override { return text_of(text); }
-  std::string clipped(const std::string& text) const override {
-    return "left(" + text + ", " + std::to_string(backends::kKeptChars) + ")";
+  std::string truncated_text_sql(const std::string& text) const override {
+    return "left(" + text + ", " + std::to_string(backends::kMaxDeliveryTextChars) + ")";
   }
   std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = "concat_ws(' ', " + front;
@@ -166,12 +166,12 @@ class PostgresDialect final : public backends::Dialect {
   }
 
   bool may_hold_bytes(const Column& column) const override { return column.type == "bytea"; }
-  bool may_exceed_kept_length(const Column& column) const override {
+  bool may_exceed_delivery_length(const Column& column) const override {
     return column.max_chars == 0 && column.type != "uuid" && !is_integer(column) && !column.type.starts_with("enum(");
   }
   bool can_read_text_in_update(const Column& /*column*/) const override { return true; }
-  std::string is_utf8(const Column& column) const override {
-    return "(" + in_row(column) + " IS NULL OR " + decoded(column) + " IS NOT NULL)";
+  std::string valid_utf8_condition(const Column& column) const override {
+    return "(" + in_row(column) + " IS NULL OR " + as_utf8_or_null_sql(column) + " IS NOT NULL)";
   }
   // The text must look like a whole number before it is cast, and its range is then checked as a numeric.
   std::string is_int32_condition(const Column& column) const override {
@@ -190,30 +190,31 @@ class PostgresDialect final : public backends::Dialect {
   std::string as_text(const Column& column) const override {
     if (!may_hold_bytes(column)) return text_of(in_row(column));
     const std::string hex = "encode(" + in_row(column) + ", 'hex')";
-    return text_of("CASE WHEN length(" + in_row(column) + ") = 16 AND (NOT " + is_utf8(column) + " OR " + hex +
-                   " ~ '^(..)*[01]') THEN CAST(CAST(" + hex + " AS uuid) AS text) ELSE COALESCE(" + decoded(column) +
-                   ", '0x' || " + hex + ") END");
+    return text_of("CASE WHEN length(" + in_row(column) + ") = 16 AND (NOT " + valid_utf8_condition(column) + " OR " +
+                   hex + " ~ '^(..)*[01]') THEN CAST(CAST(" + hex + " AS uuid) AS text) ELSE COALESCE(" +
+                   as_utf8_or_null_sql(column) + ", '0x' || " + hex + ") END");
   }
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const auto in_hex = [](const std::string& bytes) {
-      return letter_sql(RawKind::hex_bytes) + " || encode(" + bytes + ", 'hex')";
+      return tag_sql_literal(RawValueTag::hex_bytes) + " || encode(" + bytes + ", 'hex')";
     };
     // A migration may make the column binary while a relay is running.
-    const std::string value = may_hold_bytes(column) ? in_hex(in_row(column))
-                                                     : in_hex(bytes_or_null(in_row(column))) + ", " +
-                                                           letter_sql(RawKind::text) + " || " + text_of(in_row(column));
-    return front + " || COALESCE(" + value + ", " + letter_sql(RawKind::null) + ")";
+    const std::string value = may_hold_bytes(column)
+                                  ? in_hex(in_row(column))
+                                  : in_hex(bytea_or_null_sql(in_row(column))) + ", " +
+                                        tag_sql_literal(RawValueTag::text) + " || " + text_of(in_row(column));
+    return front + " || COALESCE(" + value + ", " + tag_sql_literal(RawValueTag::null) + ")";
   }
   // waybill_json() splits its path at each dot, so a name with dots is replaced while it looks. A text can't hold a NUL
   // or half of a surrogate pair, so a string with one keeps its escapes.
-  std::string text_at(const Column& column, const detail::JsonPath& path) const override {
+  std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const override {
     const auto renamed = [](const std::string& json, const std::string& from, const std::string& to) {
       return from == to ? json : "replace(" + json + ", '\"" + from + "\"', '\"" + to + "\"')";
     };
     const auto without_dots = [](const std::string& name) {
       return backends::replaced_everywhere(name, ".", " waybill dot ");
     };
-    std::string json = decoded(column);
+    std::string json = as_utf8_or_null_sql(column);
     std::string steps = "$";
     for (const detail::JsonStep& step : path) {
       json = renamed(json, step.name, without_dots(step.name));
@@ -232,28 +233,32 @@ class PostgresDialect final : public backends::Dialect {
     return is_integer(column) ? in_row(column) + " IS NOT NULL" : "";
   }
   std::string as_parameter(const Column& column) const override { return text_of(in_row(column)); }
-  std::string is_key(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
+  std::string valid_key_part_condition(const Column& /*column*/, bool /*is_id*/) const override { return {}; }
   std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
                                                         const TableFacts& facts) const override {
     return std::make_unique<PostgresColumnTimes>(statements, model, facts);
   }
   std::string claimable_time(const std::string& due) const override { return due; }
 
-  std::string fitting(const Column& column, const std::string& value) const override {
+  std::string fit_text_to_column_sql(const Column& column, const std::string& value) const override {
     return "left(" + value + ", " + std::to_string(column.max_chars) + ")";
   }
-  std::string bounded(const Column& column, const std::string& count) const override {
+  std::string capped_count_sql(const Column& column, const std::string& count) const override {
     return column.type == "smallint" ? "LEAST(" + count + ", 32767)" : count;
   }
   std::string placeholder(const Column& column) const override {
     return may_hold_bytes(column) ? "convert_to(?, 'UTF8')" : "?";
   }
-  std::string unless_taken(const Column& /*column*/) const override { return {}; }
+  std::string skip_duplicate_clause(const Column& /*column*/) const override { return {}; }
 
-  std::string by_index(const std::string& /*name*/) const override { return {}; }
-  std::string unindexed(const std::string& condition) const override { return "COALESCE(" + condition + ", false)"; }
+  std::string index_hint_clause(const std::string& /*name*/) const override { return {}; }
+  std::string status_condition_no_index(const std::string& condition) const override {
+    return "COALESCE(" + condition + ", false)";
+  }
   // With statistics that show few pending rows, the planner would walk the status index once for each key.
-  std::string beside_key(const std::string& condition) const override { return unindexed(condition); }
+  std::string key_lookup_extra_condition(const std::string& condition) const override {
+    return status_condition_no_index(condition);
+  }
   bool is_searchable(std::string_view field, const Column& column) const override {
     return field == "event_no" && is_text(column);
   }
@@ -274,7 +279,7 @@ class PostgresDialect final : public backends::Dialect {
   std::string bytes_parameter(std::string_view bytes) const override { return "\\x" + backends::hex_digits_of(bytes); }
 
   // No copy has a type or a collation that the application has made, and may want to drop.
-  Column copy_of(const Column& column, bool calculates) const override {
+  Column copy_column_for(const Column& column, bool calculates) const override {
     const bool is_enum = column.type.starts_with("enum(");
     const bool is_number = column.type == "bool" || column.type == "numeric" || column.type == "double precision";
     std::string type = "text";
@@ -284,13 +289,13 @@ class PostgresDialect final : public backends::Dialect {
       type = "bigint";
     return {.name = column.name, .type = type, .collation = {}, .definition = type};
   }
-  std::string indexed(const Column& copy) const override { return quoted(copy.name); }
+  std::string index_column_sql(const Column& copy) const override { return quoted(copy.name); }
   // The trigger keeps this SQL while the value's type changes.
   std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     const std::string text = "CAST(" + value + " AS text)";
-    if (may_hold_bytes(copy)) return "COALESCE(" + bytes_or_null(value) + ", convert_to(" + text + ", 'UTF8'))";
+    if (may_hold_bytes(copy)) return "COALESCE(" + bytea_or_null_sql(value) + ", convert_to(" + text + ", 'UTF8'))";
     if (copy.type != "text") return value;
-    return "COALESCE(convert_from(" + bytes_or_null(value) + ", 'UTF8'), " + text + ") COLLATE \"default\"";
+    return "COALESCE(convert_from(" + bytea_or_null_sql(value) + ", 'UTF8'), " + text + ") COLLATE \"default\"";
   }
   // Where the types differ, the copy's value is converted to the original's type, never the other way round.
   std::string matches_copy_condition(const Column& original, const Column& copy) const override {
@@ -313,7 +318,7 @@ class PostgresDialect final : public backends::Dialect {
  private:
   /// Returns the value if it is a bytea when the statement runs. COALESCE makes a domain its base type. The last cast
   /// stands outside the CASE, since the planner evaluates every branch for a known value, and text may fail there.
-  static std::string bytes_or_null(const std::string& value) {
+  static std::string bytea_or_null_sql(const std::string& value) {
     return "CAST(CASE WHEN pg_typeof(COALESCE(" + value + ", NULL)) = 'bytea'::regtype THEN CAST(" + value +
            " AS text) END AS bytea)";
   }
@@ -322,7 +327,7 @@ class PostgresDialect final : public backends::Dialect {
     return column.type == "bigint" || column.type == "integer" || column.type == "smallint";
   }
   /// Returns the value as a text, which is NULL for bytes that are not UTF-8.
-  std::string decoded(const Column& column) const {
+  std::string as_utf8_or_null_sql(const Column& column) const {
     return may_hold_bytes(column) ? "waybill_utf8(" + in_row(column) + ")" : text_of(in_row(column));
   }
 };

@@ -12,23 +12,23 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::chrono::milliseconds kRefreshEvery{50};
-constexpr Pacing kSweepPacing{30, std::chrono::seconds{1}, std::chrono::seconds{60}};
+constexpr std::chrono::milliseconds kFloorRefreshInterval{50};
+constexpr Pacing kFloorFullScanPacing{30, std::chrono::seconds{1}, std::chrono::seconds{60}};
 /// Fewer ids leave too few dead entries to matter, and their table is always scanned from the front.
-constexpr std::uint64_t kFewestIds = 10'000;
+constexpr std::uint64_t kMinIdRangeForFloors = 10'000;
 
 }  // namespace
 
 ClaimScanFloors::ClaimScanFloors(SessionValues& values)
     : session_values_(values),
-      refresh_pacer_({0, kRefreshEvery, kRefreshEvery}, stopwatch_of(values.clock)),
-      sweep_pacer_(kSweepPacing, stopwatch_of(values.clock)) {}
+      refresh_pacer_({0, kFloorRefreshInterval, kFloorRefreshInterval}, stopwatch_of(values.clock)),
+      full_scan_pacer_(kFloorFullScanPacing, stopwatch_of(values.clock)) {}
 
 void ClaimScanFloors::refresh(Statements& statements) {
-  const bool sweeps = sweep_pacer_.is_due();
+  const bool sweeps = full_scan_pacer_.is_due();
   if (!sweeps && !refresh_pacer_.is_due()) return apply();
-  sweep_pacer_.begin();
-  const Query facts(statements.get(sql::postgres::floor_facts).add(sweeps ? kLowestId : new_floor_, sweeps));
+  full_scan_pacer_.begin();
+  const Query facts(statements.get(sql::postgres::floor_facts).add(sweeps ? kLowestId : new_event_id_floor_, sweeps));
   (void)facts->next();
   const auto id_or = [&](int column, std::int64_t none) {
     return facts->is_null(column) ? none : facts->integer(column);
@@ -37,25 +37,26 @@ void ClaimScanFloors::refresh(Statements& statements) {
   const std::int64_t highest = id_or(3, awaited_up_to_id_);
   const bool is_large =
       lowest_seen_id_ && highest >= *lowest_seen_id_ &&
-      static_cast<std::uint64_t>(highest) - static_cast<std::uint64_t>(*lowest_seen_id_) >= kFewestIds;
+      static_cast<std::uint64_t>(highest) - static_cast<std::uint64_t>(*lowest_seen_id_) >= kMinIdRangeForFloors;
   // `committed_up_to_id_` is from before this statement's snapshot, which therefore shows all rows up to it.
   const std::int64_t floor = is_large ? std::min(id_or(0, committed_up_to_id_), committed_up_to_id_) : kLowestId;
   // Between sweeps, it is not known what has become of unsettled events below the floor of the new ones.
-  if (sweeps || open_floor_ == new_floor_) open_floor_ = std::min(floor, id_or(1, floor));
-  new_floor_ = floor;
+  if (sweeps || unsettled_event_id_floor_ == new_event_id_floor_)
+    unsettled_event_id_floor_ = std::min(floor, id_or(1, floor));
+  new_event_id_floor_ = floor;
   apply();
-  follow_writers(highest, facts->text(4));
-  if (sweeps) sweep_pacer_.end();
-  refresh_pacer_.pause_for(is_large ? kRefreshEvery : sweep_pacer_.left());
+  advance_committed_id(highest, facts->text(4));
+  if (sweeps) full_scan_pacer_.end();
+  refresh_pacer_.pause_for(is_large ? kFloorRefreshInterval : full_scan_pacer_.left());
 }
 
 void ClaimScanFloors::apply() noexcept {
-  session_values_.new_floor = new_floor_;
-  session_values_.open_floor = open_floor_;
+  session_values_.new_event_id_floor = new_event_id_floor_;
+  session_values_.unsettled_event_id_floor = unsettled_event_id_floor_;
 }
 
 // A writer locks the table or its sequence before it draws an id, and until its commit is visible.
-void ClaimScanFloors::follow_writers(std::int64_t highest, std::string_view writers) {
+void ClaimScanFloors::advance_committed_id(std::int64_t highest, std::string_view writers) {
   const std::vector<std::string> open = backends::split_at(writers, " ");
   if (std::any_of(open.begin(), open.end(), [&](const std::string& one) { return awaited_writers_.contains(one); }))
     return;

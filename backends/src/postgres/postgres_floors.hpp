@@ -25,23 +25,23 @@ class ClaimScanFloors {
 
   /// Call it before a claim, outside of a transaction.
   void refresh(Statements& statements);
-  void sweep_soon() noexcept { sweep_pacer_.make_due(); }
+  void request_full_scan() noexcept { full_scan_pacer_.make_due(); }
   /// Makes all scans begin at the front, until apply() or refresh().
-  void suspend() noexcept { session_values_.new_floor = session_values_.open_floor = kLowestId; }
+  void suspend() noexcept { session_values_.new_event_id_floor = session_values_.unsettled_event_id_floor = kLowestId; }
   void apply() noexcept;
 
  private:
-  void follow_writers(std::int64_t highest, std::string_view writers);
+  void advance_committed_id(std::int64_t highest, std::string_view writers);
 
   SessionValues& session_values_;
-  std::int64_t new_floor_{kLowestId};
-  std::int64_t open_floor_{kLowestId};
+  std::int64_t new_event_id_floor_{kLowestId};
+  std::int64_t unsettled_event_id_floor_{kLowestId};
   std::optional<std::int64_t> lowest_seen_id_;
   std::int64_t committed_up_to_id_{kLowestId};  ///< All rows up to this id are committed or rolled back.
   std::int64_t awaited_up_to_id_{kLowestId};    ///< That holds for this id, too, once `awaited_writers_` have ended.
   std::set<std::string> awaited_writers_;
   Pacer refresh_pacer_;
-  Pacer sweep_pacer_;
+  Pacer full_scan_pacer_;
 };
 
 }  // namespace waybill::postgres

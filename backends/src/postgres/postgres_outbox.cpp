@@ -18,8 +18,8 @@ class BorrowedConnection {
   BorrowedConnection(PGconn* connection, const std::string& schema)
       : connection_(connection),
         pipeline_(connection),
-        values_{.schema = schema_prefix(schema)},
-        statements_(driver_of(pipeline_, values_)) {
+        session_values_{.schema = schema_prefix(schema)},
+        statements_(driver_of(pipeline_, session_values_)) {
     require_utf8();
     require_current(statements_, schema.empty() ? "this database" : "the schema '" + schema + "'");
   }
@@ -27,7 +27,7 @@ class BorrowedConnection {
   [[nodiscard]] Statements& statements() noexcept { return statements_; }
 
   /// Each call begins with this, because the caller may have reset the connection since the last. It sends nothing.
-  void follow_session() {
+  void revalidate_connection() {
     if (PQstatus(connection_) != CONNECTION_OK) throw lost_connection(PQerrorMessage(connection_));
     require_utf8();
     // A pipeline remembers a lost connection for good. In an aborted transaction it still has to tell the cause.
@@ -38,7 +38,7 @@ class BorrowedConnection {
   /// out otherwise, because many subtransactions slow down a whole server.
   template <class Work>
   auto in_transaction(const char* doing, Work work) {
-    follow_session();
+    revalidate_connection();
     if (PQtransactionStatus(connection_) == PQTRANS_IDLE) backends::refuse_without_transaction(doing, "BEGIN");
     if (statements_.integer(sql::postgres::reads_committed) != 0) return work();
     pipeline_.execute("SAVEPOINT waybill_append");
@@ -64,7 +64,7 @@ class BorrowedConnection {
 
   PGconn* connection_;
   Pipeline pipeline_;
-  SessionValues values_;
+  SessionValues session_values_;
   Statements statements_;
 };
 
@@ -110,7 +110,7 @@ bool PostgresInbox::consume_once(std::string_view consumer, std::string_view eve
 
 std::size_t PostgresInbox::forget(Timestamp before, std::size_t limit) {
   const auto most = std::min<std::uint64_t>(limit, INT64_MAX);
-  impl_->follow_session();
+  impl_->revalidate_connection();
   return impl_->statements().get(sql::postgres::inbox_forget).add(before, most).run();
 }
 

@@ -15,9 +15,9 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr int kBinaryResults = 1;
-constexpr milliseconds kLongestEncryptedPoll{100};
-constexpr milliseconds kLongestPoll = std::chrono::hours{1};
+constexpr int kBinaryResultFormat = 1;
+constexpr milliseconds kMaxEncryptedPollTimeout{100};
+constexpr milliseconds kMaxPollTimeout = std::chrono::hours{1};
 
 }  // namespace
 
@@ -49,7 +49,9 @@ void Pipeline::wait() {
       session_ ? steady_clock::now() + session_->timeout + session_->timeout / 10 : steady_clock::time_point::max();
   const bool is_encrypted = PQsslInUse(connection_) != 0 || PQgssEncInUse(connection_) != 0;
   for (bool is_first = true;; is_first = false) {
-    const milliseconds longest = !is_encrypted ? kLongestPoll : is_first ? milliseconds{0} : kLongestEncryptedPoll;
+    const milliseconds longest = !is_encrypted ? kMaxPollTimeout
+                                 : is_first    ? milliseconds{0}
+                                               : kMaxEncryptedPollTimeout;
     const milliseconds left = std::chrono::ceil<milliseconds>(limit - steady_clock::now());
     const int ready = ::poll(&file, 1, static_cast<int>(std::clamp(left, milliseconds{0}, longest).count()));
     if (PQconsumeInput(connection_) == 0) throw_lost_connection(PQerrorMessage(connection_));
@@ -65,30 +67,33 @@ Result Pipeline::receive() {
   return result;
 }
 
-Pipeline::SurroundingStatements Pipeline::frame(bool is_report) {
+Pipeline::SurroundingStatements Pipeline::surrounding_statements(bool uses_default_planner) {
   if (lost_connection_error_) throw ServerError(*lost_connection_error_);
   const PGTransactionStatusType status = PQtransactionStatus(connection_);
   if (status == PQTRANS_INERROR && !session_)
-    throw StorageError(ErrorCode::invalid, "an error has aborted the transaction; roll it back" + last_failure_);
+    throw StorageError(ErrorCode::invalid, "an error has aborted the transaction; roll it back" + last_failure_text_);
   if (status == PQTRANS_INERROR) {
     uses_savepoints_ = true;
     throw remote::RepeatTransaction{};
   }
-  SurroundingStatements frame{std::exchange(deferred_statements_, {})};
-  if (!session_) return frame;
+  SurroundingStatements surrounding_statements{std::exchange(deferred_statements_, {})};
+  if (!session_) return surrounding_statements;
   if (status == PQTRANS_IDLE && (wants_transaction_ || session_->is_pooled)) {
     std::vector<std::string> begin{std::string("BEGIN ISOLATION LEVEL ") + isolation_};
     begin.insert(begin.end(), session_->settings.begin(), session_->settings.end());
-    frame.before.insert(frame.before.begin(), begin.begin(), begin.end());
-    if (!wants_transaction_) frame = {std::move(frame.before), {"COMMIT"}, "ROLLBACK"};
+    surrounding_statements.before.insert(surrounding_statements.before.begin(), begin.begin(), begin.end());
+    if (!wants_transaction_)
+      surrounding_statements = {std::move(surrounding_statements.before), {"COMMIT"}, "ROLLBACK"};
   }
   if (wants_transaction_ && uses_savepoints_) {
-    frame.before.emplace_back("SAVEPOINT waybill");
-    frame = {std::move(frame.before), {"RELEASE waybill"}, "ROLLBACK TO waybill; RELEASE waybill"};
+    surrounding_statements.before.emplace_back("SAVEPOINT waybill");
+    surrounding_statements = {
+        std::move(surrounding_statements.before), {"RELEASE waybill"}, "ROLLBACK TO waybill; RELEASE waybill"};
   }
-  if (is_report) frame.before.push_back(session_->report_planner);
-  if (is_report && wants_transaction_) frame.after.push_back(session_->usual_planner);
-  return frame;
+  if (uses_default_planner) surrounding_statements.before.push_back(session_->default_planner_sql);
+  if (uses_default_planner && wants_transaction_)
+    surrounding_statements.after.push_back(session_->restricted_planner_sql);
+  return surrounding_statements;
 }
 
 void Pipeline::send_request(Request& request) {
@@ -104,17 +109,17 @@ void Pipeline::send_request(Request& request) {
     expected_results_.push_back({&request, name});
   }
   const int sent = name.empty() ? PQsendQueryParams(connection_, request.sql.c_str(), count, request.types.data(),
-                                                    values.data(), nullptr, nullptr, kBinaryResults)
+                                                    values.data(), nullptr, nullptr, kBinaryResultFormat)
                                 : PQsendQueryPrepared(connection_, name.c_str(), count, values.data(), nullptr, nullptr,
-                                                      kBinaryResults);
+                                                      kBinaryResultFormat);
   if (sent == 0) throw_lost_connection(PQerrorMessage(connection_));
   expected_results_.push_back({&request});
 }
 
 void Pipeline::send(std::span<Request* const> requests, const std::string& first) {
-  SurroundingStatements around = frame(requests.front()->is_report);
+  SurroundingStatements around = surrounding_statements(requests.front()->uses_default_planner);
   if (!first.empty()) around.before.push_back(first);
-  after_error_ = std::move(around.after_error);
+  error_recovery_sql_ = std::move(around.error_recovery_sql);
   const auto send_all = [&](const std::vector<std::string>& statements) {
     for (const std::string& sql : statements) {
       if (PQsendQueryParams(connection_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) == 0)
@@ -158,7 +163,7 @@ void Pipeline::finish() {
 }
 
 // Notifications on an application's connection belong to the application, and are left alone.
-void Pipeline::take_notifications() noexcept {
+void Pipeline::consume_notifications() noexcept {
   while (PGnotify* notification = session_ ? PQnotifies(connection_) : nullptr) {
     PQfreemem(notification);
     was_notified_ = true;
@@ -166,12 +171,12 @@ void Pipeline::take_notifications() noexcept {
 }
 
 void Pipeline::throw_if_failed() {
-  take_notifications();
+  consume_notifications();
   if (!error_) return;
   const ServerError error = *std::exchange(error_, std::nullopt);
-  has_failed_ = true;
-  last_failure_ = std::string(" (") + error.what() + ")";
-  if (const std::string recovery = std::exchange(after_error_, {});
+  has_statement_failed_ = true;
+  last_failure_text_ = std::string(" (") + error.what() + ")";
+  if (const std::string recovery = std::exchange(error_recovery_sql_, {});
       !recovery.empty() && PQtransactionStatus(connection_) == PQTRANS_INERROR)
     run_simple(recovery);
   throw ServerError(error);
@@ -212,33 +217,33 @@ void Pipeline::run_simple(const std::string& sql) {
 }
 
 void Pipeline::execute(const std::string& sql) {
-  SurroundingStatements around = frame(false);
+  SurroundingStatements around = surrounding_statements(false);
   std::string script;
   for (const std::string& statement : around.before) script += statement + ";\n";
   script += sql;
   for (const std::string& statement : around.after) script += "\n;" + statement;
-  after_error_ = std::move(around.after_error);
+  error_recovery_sql_ = std::move(around.error_recovery_sql);
   run_simple(script);
 }
 
 // COMMIT of an aborted transaction would succeed, with the tag ROLLBACK.
 void Pipeline::commit() {
-  if (PQtransactionStatus(connection_) == PQTRANS_INERROR) (void)frame(false);
-  uses_savepoints_ = uses_savepoints_ && has_failed_;
-  wants_transaction_ = has_failed_ = false;
-  after_error_.clear();
+  if (PQtransactionStatus(connection_) == PQTRANS_INERROR) (void)surrounding_statements(false);
+  uses_savepoints_ = uses_savepoints_ && has_statement_failed_;
+  wants_transaction_ = has_statement_failed_ = false;
+  error_recovery_sql_.clear();
   if (lost_connection_error_ || PQtransactionStatus(connection_) != PQTRANS_IDLE) run_simple("COMMIT");
 }
 
 void Pipeline::roll_back() {
-  wants_transaction_ = has_failed_ = false;
-  after_error_.clear();
+  wants_transaction_ = has_statement_failed_ = false;
+  error_recovery_sql_.clear();
   if (PQtransactionStatus(connection_) != PQTRANS_IDLE) run_simple("ROLLBACK");
 }
 
 bool Pipeline::was_notified() noexcept {
   if (lost_connection_error_ || PQconsumeInput(connection_) == 0) return false;
-  take_notifications();
+  consume_notifications();
   return std::exchange(was_notified_, false);
 }
 

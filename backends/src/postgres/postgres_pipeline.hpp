@@ -20,7 +20,7 @@ struct Request {
   std::string sql{};
   std::vector<Oid> types{};
   std::vector<std::optional<std::string>> values{};
-  bool is_report{false};  ///< A report runs with the planner's defaults.
+  bool uses_default_planner{false};  ///< A report runs with the planner's defaults.
   bool was_sent{false};
   std::string name{};  ///< From its second run on, the server keeps it under this name.
   Result result{nullptr, PQclear};
@@ -41,8 +41,8 @@ class Pipeline {
     Duration timeout;
     bool is_pooled;                     ///< Each transaction may get another server session.
     std::vector<std::string> settings;  ///< Behind a pooler, these statements begin each transaction.
-    std::string report_planner;
-    std::string usual_planner;
+    std::string default_planner_sql;
+    std::string restricted_planner_sql;
   };
 
   explicit Pipeline(PGconn* connection) : connection_(connection) {}
@@ -79,20 +79,20 @@ class Pipeline {
   struct SurroundingStatements {
     std::vector<std::string> before{};
     std::vector<std::string> after{};
-    std::string after_error{};
+    std::string error_recovery_sql{};
   };
   struct ExpectedResult {
     Request* request;
     std::string name{};  ///< If it is not empty, the result is that of preparing the request under it.
   };
 
-  [[nodiscard]] SurroundingStatements frame(bool is_report);
+  [[nodiscard]] SurroundingStatements surrounding_statements(bool uses_default_planner);
   void send(std::span<Request* const> requests, const std::string& first);
   void send_request(Request& request);
   void read_until(const Request* streamed);
   void finish();
   void store_result(Result result, const ExpectedResult& expected);
-  void take_notifications() noexcept;
+  void consume_notifications() noexcept;
   void throw_if_failed();
   void run_simple(const std::string& sql);
   [[nodiscard]] Result receive();
@@ -103,15 +103,15 @@ class Pipeline {
   std::optional<Session> session_;
   std::vector<std::string> deferred_statements_;
   std::deque<ExpectedResult> expected_results_;
-  std::string after_error_;
+  std::string error_recovery_sql_;
   std::optional<ServerError> error_;  ///< The first error of this round trip.
   std::optional<ServerError> lost_connection_error_;
-  std::string last_failure_;
+  std::string last_failure_text_;
   const char* isolation_{"READ COMMITTED"};
   std::uint64_t prepared_statement_count_{0};
   bool wants_transaction_{false};
-  bool uses_savepoints_{false};  ///< The use of savepoints lasts until a transaction has no failed statement.
-  bool has_failed_{false};       ///< A statement of this transaction has failed.
+  bool uses_savepoints_{false};       ///< The use of savepoints lasts until a transaction has no failed statement.
+  bool has_statement_failed_{false};  ///< A statement of this transaction has failed.
   bool was_notified_{false};
 };
 

@@ -27,8 +27,8 @@ std::string name_after_marker(const std::string& statement, std::string_view mar
 }
 
 /// Returns the statement that creates the index, under another name if something else in the schema has its own.
-std::string with_free_name(Statements& statements, std::string create, const std::string& name,
-                           const std::string& table) {
+std::string with_unused_index_name(Statements& statements, std::string create, const std::string& name,
+                                   const std::string& table) {
   const std::optional<std::string> free = first_text(statements.get(sql::postgres::free_index_name).add(name, table));
   if (!free)
     throw StorageError(ErrorCode::schema, "index " + name + " of " + table +
@@ -38,7 +38,7 @@ std::string with_free_name(Statements& statements, std::string create, const std
 }
 
 /// Each statement of the script is a CREATE at the start of a line, except for the DO that creates waybill_append.
-std::vector<MissingPart> missing_of(Statements& statements, const std::string& script) {
+std::vector<MissingPart> missing_parts_of_script(Statements& statements, const std::string& script) {
   std::vector<MissingPart> missing;
   const std::string marked = backends::replaced_everywhere("\n" + render(script), "\nDO ", "\nCREATE DO ");
   for (const std::string& rest : backends::split_at(marked, "\nCREATE ")) {
@@ -62,20 +62,20 @@ std::vector<MissingPart> missing_of(Statements& statements, const std::string& s
       const std::string name = unquoted(name_after_marker(text, "EXISTS "));
       const std::string table = name_after_marker(text, " ON ");
       if (lacks(sql::postgres::has_index, name, table))
-        missing.push_back({unquoted(table), name, with_free_name(statements, create, name, table)});
+        missing.push_back({unquoted(table), name, with_unused_index_name(statements, create, name, table)});
     }
   }
   return own_parts(statements, shape_rules(), std::move(missing));
 }
 
-std::string whole_script(bool full_indexes) {
+std::string full_schema_script(bool full_indexes) {
   std::string script = std::string(sql::postgres::create_version_table) + "\n\n";
   for (const auto& step : sql::postgres::kSchema) script.append(step.text).append("\n\n");
   script.append(sql::postgres::create_subscription_tables).append("\n\n");
   return full_indexes ? script.append(sql::postgres::full_indexes).append("\n\n") : script;
 }
 
-std::string version_rows() {
+std::string insert_schema_versions_sql() {
   std::vector<std::string> rows;
   for (const auto& step : sql::postgres::kSchema)
     rows.push_back("(" + std::to_string(rows.size() + 1) + ", '" + std::string(step.name) + "')");
@@ -87,7 +87,7 @@ bool lacks_schema(Statements& statements, const std::string& schema) {
 }
 
 // Replacing a function locks no table, and a call that is running ends with the old one.
-void renew_function(backends::InitRun& run) {
+void update_append_function(backends::InitRun& run) {
   Statements& statements = run.statements();
   std::string advice;
   bool may_renew = false;
@@ -108,7 +108,7 @@ void renew_function(backends::InitRun& run) {
 // All migrations so far only create things, so creating what is missing runs them.
 void bring_up_to_date(backends::InitRun& run, Connection& connection, const PostgresOptions& options) {
   Statements& statements = run.statements();
-  require_visible_version(statements);
+  require_schema_version_visible(statements);
   if (options.schema.empty()) (void)first_text(connection.statements().get(sql::postgres::create_beside_store));
   // The statements need waybill's own types, indexes and trigger. A dump of the schema alone has waybill_schema too.
   if (!options.convert && has_table(statements, backends::kOutboxName) && !has_table(statements, "waybill_schema"))
@@ -117,18 +117,18 @@ void bring_up_to_date(backends::InitRun& run, Connection& connection, const Post
                        "nothing was changed. If the table is your own, keep waybill's tables apart with "
                        "schema=waybill&layout=biz_outbox_event&table=SCHEMA.biz_outbox_event in the store's URL. "
                        "If waybill made it or may alter it, run `waybill init` with convert=true in the store's URL");
-  const auto missing = [&] { return missing_of(statements, whole_script(options.full_indexes)); };
+  const auto missing = [&] { return missing_parts_of_script(statements, full_schema_script(options.full_indexes)); };
   const auto migrate = [&](std::size_t found) {
     if (found == sql::postgres::kSchema.size()) return;
     make_parts(statements, missing(), {});
-    connection.pipeline().execute(version_rows());
+    connection.pipeline().execute(insert_schema_versions_sql());
   };
   run.bring_up_to_date(
       known_version(statements, "the database"),
       {.rules = shape_rules(), .missing = missing, .migrate = migrate, .mend = [&](const backends::TableDrift& drift) {
          mend_table(statements, drift);
        }});
-  renew_function(run);
+  update_append_function(run);
 }
 
 void lock_schema(Statements& statements) {
@@ -155,19 +155,22 @@ void Store::migrate() {
     bring_up_to_date(run, connection, options_);
     // The rows that a table has at its first `init` are copied only then.
     if (options_.table && !has_table(statements, options_.table->delivery_table))
-      require_all_rows(statements, tables_of(statements, *options_.table), OpenMode::read_only);
+      require_no_hidden_rows(statements, tables_of_mapping(statements, *options_.table), OpenMode::read_only);
     create_delivery_tables(
         statements, options_.table, options_.log,
-        [&](const std::string& script) { return missing_of(statements, script); }, [](const auto& work) { work(); });
+        [&](const std::string& script) { return missing_parts_of_script(statements, script); },
+        [](const auto& work) { work(); });
   });
 }
 
 std::vector<MissingPart> missing_parts(backends::Table& table) {
-  return table.needed(missing_of(table.rows(), whole_script(false) + table.schema()));
+  return table.needed(missing_parts_of_script(table.rows(), full_schema_script(false) + table.schema()));
 }
 
 void create_subscription_tables(Store& store) {
-  const auto missing = [&] { return missing_of(store.rows(), std::string(sql::postgres::create_subscription_tables)); };
+  const auto missing = [&] {
+    return missing_parts_of_script(store.rows(), std::string(sql::postgres::create_subscription_tables));
+  };
   store.write("subscriptions", [&] {
     if (!backends::lacks_needed_part(missing())) return;  // An `init` that builds an index may hold the lock for long.
     lock_schema(store.rows());
@@ -189,7 +192,8 @@ std::string postgres_schema_sql(const PostgresOptions& options) {
   const std::string delivery = delivery_tables_sql(
       driver_of(unconnected, values), "\nON CONFLICT (name) DO UPDATE SET value = excluded.value",
       options.table, [&]() -> auto& { return connection.emplace(options).statements(); });
-  text += postgres::render(postgres::whole_script(options.full_indexes) + postgres::version_rows() + "\n" + delivery);
+  text += postgres::render(postgres::full_schema_script(options.full_indexes) + postgres::insert_schema_versions_sql() +
+                           "\n" + delivery);
   return backends::spaced_out(text);
 }
 

@@ -10,7 +10,7 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr const char* kName = "next-id";
+constexpr const char* kNextIdFindingName = "next-id";
 
 /// The names are quoted where they need it.
 struct Sequence {
@@ -26,7 +26,7 @@ Sequence read_sequence(const backends::Statement& row) {
           std::string(row.text(4))};
 }
 
-void check(backends::Statements& statements, const Sequence& sequence, std::vector<Finding>& findings) {
+void warn_if_sequence_lags(backends::Statements& statements, const Sequence& sequence, std::vector<Finding>& findings) {
   const auto select = statements.prepare(sql::postgres::sequence_behind, {{"counter", sequence.name},
                                                                           {"counted", sequence.column},
                                                                           {"live", sequence.table},
@@ -34,7 +34,7 @@ void check(backends::Statements& statements, const Sequence& sequence, std::vect
   const backends::Query row(*select);
   if (!row->next()) return;
   const std::string highest = std::to_string(row->integer(1));
-  findings.push_back({Finding::Level::warning, kName,
+  findings.push_back({Finding::Level::warning, kNextIdFindingName,
                       "the sequence " + sequence.name + " gives " + std::to_string(row->integer(0)) + " next, but " +
                           sequence.table + " has had ids up to " + highest +
                           ": rows that leave their id to it collide with older ones, or go before them",
@@ -49,12 +49,14 @@ void add_sequence_findings(backends::Statements& statements, std::vector<Finding
     bool has_seen_all = true;
     for (const Sequence& sequence : rows_of(statements.get(sql::postgres::own_sequences), read_sequence)) {
       has_seen_all = has_seen_all && sequence.is_readable;
-      if (sequence.is_readable) check(statements, sequence, findings);
+      if (sequence.is_readable) warn_if_sequence_lags(statements, sequence, findings);
     }
     if (!has_seen_all)
-      findings.push_back({Finding::Level::ok, kName, "not all are checked: that needs SELECT on their sequences", {}});
+      findings.push_back(
+          {Finding::Level::ok, kNextIdFindingName, "not all are checked: that needs SELECT on their sequences", {}});
   } catch (const StorageError& error) {
-    findings.push_back({Finding::Level::warning, kName, error.what(), "fix that, then run `waybill doctor` again"});
+    findings.push_back(
+        {Finding::Level::warning, kNextIdFindingName, error.what(), "fix that, then run `waybill doctor` again"});
   }
 }
 

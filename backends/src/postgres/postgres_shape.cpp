@@ -16,60 +16,61 @@ namespace {
 using backends::ColumnShape;
 using backends::replaced_everywhere;
 using backends::TableShape;
+using backends::TypeCapacity;
 using backends::TypeKind;
-using backends::TypeMeasure;
 
 /// The ColumnShape::rest of an enum, citext or other type whose values are sent as their text.
 constexpr std::string_view kSentAsText = "text";
-constexpr std::uint64_t kUnlimited = UINT64_MAX;
+constexpr std::uint64_t kUnlimitedLength = UINT64_MAX;
 
-std::string_view base_of(std::string_view type) { return type.substr(0, type.find('(')); }
+std::string_view base_type_name(std::string_view type) { return type.substr(0, type.find('(')); }
 
-std::uint64_t length_of(const std::string& type, std::uint64_t otherwise) {
+std::uint64_t declared_length(const std::string& type, std::uint64_t otherwise) {
   const std::size_t bracket = type.find('(');
   return bracket == std::string::npos ? otherwise : std::strtoull(type.c_str() + bracket + 1, nullptr, 10);
 }
 
-TypeMeasure measure_of(const std::string& type) {
+TypeCapacity type_kind_and_size(const std::string& type) {
   using enum TypeKind;
-  constexpr std::array<std::pair<std::string_view, TypeMeasure>, 8> kMeasures{{{"smallint", {whole, 16}},
-                                                                               {"integer", {whole, 32}},
-                                                                               {"bigint", {whole, 64}},
-                                                                               {"varchar", {text, kUnlimited}},
-                                                                               {"text", {text, kUnlimited}},
-                                                                               {"json", {json, 0}},
-                                                                               {"jsonb", {json, 0}},
-                                                                               {"timestamptz", {time, 6}}}};
+  constexpr std::array<std::pair<std::string_view, TypeCapacity>, 8> kMeasures{{{"smallint", {whole, 16}},
+                                                                                {"integer", {whole, 32}},
+                                                                                {"bigint", {whole, 64}},
+                                                                                {"varchar", {text, kUnlimitedLength}},
+                                                                                {"text", {text, kUnlimitedLength}},
+                                                                                {"json", {json, 0}},
+                                                                                {"jsonb", {json, 0}},
+                                                                                {"timestamptz", {time, 6}}}};
   for (const auto& [name, measure] : kMeasures)
-    if (name == base_of(type) && !type.ends_with("[]")) return {measure.kind, length_of(type, measure.size)};
+    if (name == base_type_name(type) && !type.ends_with("[]"))
+      return {measure.kind, declared_length(type, measure.size)};
   return {other, 0};
 }
 
 // Every type that gets an answer here is one that Prepared can read.
-std::string server_type_for(const ColumnShape& real, const ColumnShape& wanted) {
-  const TypeMeasure is = measure_of(real.type);
-  const TypeMeasure needed = measure_of(wanted.type);
+std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted) {
+  const TypeCapacity is = type_kind_and_size(real.type);
+  const TypeCapacity needed = type_kind_and_size(wanted.type);
   if (is.kind == needed.kind && is.size >= needed.size) return real.type;
   if (is.kind == needed.kind) return wanted.type;
   if (real.type.ends_with("[]")) return "";
-  const std::string_view base = base_of(real.type);
+  const std::string_view base = base_type_name(real.type);
   if (needed.kind == TypeKind::time) return base == "timestamp" || base == "date" ? wanted.type : "";
   if (needed.kind == TypeKind::whole) return base == "boolean" ? wanted.type : base == "numeric" ? "bigint" : "";
   const bool has_text = real.rest == kSentAsText || is.kind == TypeKind::json || is.kind == TypeKind::whole ||
                         base == "numeric" || base == "uuid";
   if (!has_text) return "";
   // The existing values may not be valid JSON, and must stay as they are.
-  if (needed.kind == TypeKind::json) return is.size == kUnlimited ? real.type : "text";
+  if (needed.kind == TypeKind::json) return is.size == kUnlimitedLength ? real.type : "text";
   return base == "uuid" || is.kind == TypeKind::whole ? wanted.type : "text";
 }
 
 // Any deterministic collation tells different texts apart. A column that is altered gets the intended one.
-std::string server_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
+std::string repaired_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
   return wanted.collation.empty() ? real.collation : "\"C\"";
 }
 
 /// Spells the result of format_type() as the migrations do.
-std::string short_type(std::string_view long_name) {
+std::string short_type_name(std::string_view long_name) {
   std::string type = replaced_everywhere(unquoted(long_name), "character varying", "varchar");
   if (type.ends_with(" with time zone")) type = replaced_everywhere(std::move(type), "timestamp", "timestamptz");
   return replaced_everywhere(replaced_everywhere(std::move(type), " with time zone", ""), " without time zone", "");
@@ -80,7 +81,7 @@ void read_columns(Statements& statements, TableShape& table) {
   for (const Query row(statements.get(sql::postgres::shape_columns).add(table.name)); row->next();) {
     ColumnShape& column = table.columns.emplace_back();
     column.name = row->text(0);
-    column.type = short_type(row->text(1));
+    column.type = short_type_name(row->text(1));
     column.collation = row->text(2);
     column.default_value = row->text(3);
     // A constant comes back with a cast, as in '0'::smallint.
@@ -97,18 +98,18 @@ void read_columns(Statements& statements, TableShape& table) {
 }
 
 /// Takes away the number that `free_index_name` has added.
-std::string usual_name(std::string_view index) {
+std::string index_name_without_number(std::string_view index) {
   const std::size_t end = index.find_last_not_of("0123456789");
   return std::string(end + 1 < index.size() && index[end] == '_' ? index.substr(0, end) : index);
 }
 
 /// KeyShape::text is the name that a statement needs.
-TableShape read_server_table(Statements& statements, const std::string& name) {
+TableShape read_table_shape(Statements& statements, const std::string& name) {
   TableShape table;
   table.name = name;
   read_columns(statements, table);
   for (const Query row(statements.get(sql::postgres::shape_keys).add(name)); row->next();)
-    table.keys.push_back({usual_name(row->text(0)), backends::split_at(unquoted(row->text(3)), "\n"),
+    table.keys.push_back({index_name_without_number(row->text(0)), backends::split_at(unquoted(row->text(3)), "\n"),
                           row->integer(2) != 0, std::string(row->text(1))});
   table.last_id = -1;  // The last id is unknown where writers bring their own ids.
   if (const ColumnShape* id = table.column("id"); id != nullptr && id->auto_increment)
@@ -117,38 +118,40 @@ TableShape read_server_table(Statements& statements, const std::string& name) {
 }
 
 /// Returns the clauses of an ALTER TABLE, except for NOT NULL and the id's sequence.
-std::vector<std::string> changes_of(const backends::ColumnDrift& column) {
-  const ColumnShape& mended = column.mended;
-  const std::string collation = mended.collation.empty()  ? ""
-                                : mended.collation == "c" ? " COLLATE \"C\""
-                                                          : " COLLATE " + dialect().quoted(unquoted(mended.collation));
-  const std::string type = mended.type + collation;
-  const std::string with_default = mended.default_value.empty() ? "" : " DEFAULT " + mended.default_value;
-  if (!column.real) return {"ADD " + mended.name + " " + type + with_default};
+std::vector<std::string> alter_clauses_for(const backends::ColumnDrift& column) {
+  const ColumnShape& repaired = column.repaired;
+  const std::string collation = repaired.collation.empty() ? ""
+                                : repaired.collation == "c"
+                                    ? " COLLATE \"C\""
+                                    : " COLLATE " + dialect().quoted(unquoted(repaired.collation));
+  const std::string type = repaired.type + collation;
+  const std::string with_default = repaired.default_value.empty() ? "" : " DEFAULT " + repaired.default_value;
+  if (!column.real) return {"ADD " + repaired.name + " " + type + with_default};
   const ColumnShape& real = *column.real;
-  const std::string alter = "ALTER " + mended.name;
-  const bool is_retyped = mended.type != real.type || (!real.collation.empty() && mended.collation != real.collation);
+  const std::string alter = "ALTER " + repaired.name;
+  const bool is_retyped =
+      repaired.type != real.type || (!real.collation.empty() && repaired.collation != real.collation);
   std::vector<std::string> changes;
   if (is_retyped && real.type == "boolean") {
-    changes = {alter + " DROP DEFAULT", alter + " TYPE " + type + " USING " + mended.name + "::integer"};
+    changes = {alter + " DROP DEFAULT", alter + " TYPE " + type + " USING " + repaired.name + "::integer"};
   } else if (is_retyped) {
     changes = {alter + " TYPE " + type};  // Without USING, a value that does not fit is an error.
   }
-  if (mended.default_value != real.default_value) changes.push_back(alter + " SET" + with_default);
+  if (repaired.default_value != real.default_value) changes.push_back(alter + " SET" + with_default);
   return changes;
 }
 
 }  // namespace
 
-const backends::ShapeRules& shape_rules() {
+const backends::DriftCheckRules& shape_rules() {
   // The last migration has only functions and triggers.
-  static const auto& rules = *new backends::ShapeRules{
+  static const auto& rules = *new backends::DriftCheckRules{
       .script =
           render(std::string(sql::postgres::kSchema[0].text) + "\n" + std::string(sql::postgres::kSchema[2].text)),
-      .escapes = false,
-      .read = read_server_table,
-      .type_for = server_type_for,
-      .collation_for = server_collation_for,
+      .has_backslash_escapes = false,
+      .read = read_table_shape,
+      .type_holding_both = repaired_type_for,
+      .required_collation = repaired_collation_for,
       .cause = "an ORM that manages the schema may do that to a table that an entity maps",
       .converts_json = false};
   return rules;
@@ -163,17 +166,17 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
   for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + drift.real.key(key.wanted.name)->text);
   std::vector<std::string> changes;
   for (const backends::ColumnDrift& column : drift.columns)
-    for (std::string& change : changes_of(column)) changes.push_back(std::move(change));
+    for (std::string& change : alter_clauses_for(column)) changes.push_back(std::move(change));
   alter(changes);
-  std::int64_t last_id = drift.archived_id;
+  std::int64_t last_id = drift.reusable_archived_id;
   for (const backends::ColumnDrift& column : drift.columns) {
-    const ColumnShape& mended = column.mended;
+    const ColumnShape& repaired = column.repaired;
     if (column.nulls.count != 0)
-      run("UPDATE " + table + " SET " + mended.name + " = DEFAULT WHERE " + mended.name + " IS NULL");
-    if (mended.not_null) alter({"ALTER " + mended.name + " SET NOT NULL"});
-    if (mended.name != "id") continue;
+      run("UPDATE " + table + " SET " + repaired.name + " = DEFAULT WHERE " + repaired.name + " IS NULL");
+    if (repaired.not_null) alter({"ALTER " + repaired.name + " SET NOT NULL"});
+    if (repaired.name != "id") continue;
     if (drift.real.primary_key.empty()) alter({"ADD PRIMARY KEY (id)"});
-    if (!mended.auto_increment || column.real->auto_increment) continue;
+    if (!repaired.auto_increment || column.real->auto_increment) continue;
     alter({"ALTER id ADD GENERATED BY DEFAULT AS IDENTITY"});
     for (const std::string& holder : {table, table + "_archive"})
       if (has_table(statements, holder))
@@ -192,10 +195,10 @@ void require_readable_columns(Statements& statements) {
   TableShape real;
   real.name = backends::kOutboxName;
   read_columns(statements, real);
-  for (const ColumnShape& wanted : backends::shape_in(shape_rules().script, real.name).columns) {
+  for (const ColumnShape& wanted : backends::parse_table_shape(shape_rules().script, real.name).columns) {
     const ColumnShape* column = real.column(wanted.name);
     // Bytes are sent as they are.
-    if (column == nullptr || column->type == "bytea" || !server_type_for(*column, wanted).empty()) continue;
+    if (column == nullptr || column->type == "bytea" || !repaired_type_for(*column, wanted).empty()) continue;
     throw StorageError(ErrorCode::schema, "column " + wanted.name + " of " + real.name + " has the type " +
                                               column->type + ", which waybill can't read; change it to " + wanted.type);
   }

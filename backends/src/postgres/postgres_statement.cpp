@@ -22,7 +22,7 @@ constexpr Oid kBytea = 17;
 constexpr Oid kInt8 = 20;
 constexpr Oid kInt2 = 21;
 constexpr Oid kInt4 = 23;
-constexpr Oid kPaddedText = 1042;
+constexpr Oid kBpchar = 1042;
 constexpr Oid kDate = 1082;
 constexpr Oid kTimestamp = 1114;
 constexpr Oid kTimestamptz = 1184;
@@ -32,7 +32,7 @@ constexpr Oid kJsonb = 3802;
 
 constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
 
-constexpr std::array<backends::Substitution, 16> kNames{{
+constexpr std::array<backends::Substitution, 16> kSqlSubstitutions{{
     {"now", "$now"},
     // sql/postgres/schema/0001_outbox.sql explains the spelling of these four.
     {"is_new", "publish_status + 0 = 0 AND next_retry_time IS NULL AND deleted + 0 = 0"},
@@ -61,7 +61,7 @@ constexpr std::array<backends::Substitution, 16> kNames{{
     {"queue_storage", "fillfactor = 45, {eager_vacuum}"},
 }};
 
-constexpr std::string_view kOwnTables =
+constexpr std::string_view kWaybillTableNames =
     " biz_outbox_event biz_outbox_event_archive biz_event_inbox biz_event_stat biz_message_event "
     "biz_message_event_archive biz_message_stat waybill_attempt waybill_counter waybill_delivery "
     "waybill_message_delivery waybill_message_stat_day waybill_note waybill_schema waybill_stat_day "
@@ -69,13 +69,13 @@ constexpr std::string_view kOwnTables =
 
 /// The search_path goes on behind the store's schema, for the application's triggers. Without the prefix, a table that
 /// is dropped or renamed would be found in another store.
-std::string qualified(std::string sql, const std::string& prefix) {
+std::string with_schema_prefix(std::string sql, const std::string& prefix) {
   if (prefix.empty()) return sql;
   for (const std::string_view before : {"FROM ", "JOIN ", "INTO ", "UPDATE "})
     for (std::size_t at = 0; (at = sql.find(before, at)) != std::string::npos;) {
       at += before.size();
       const std::string name = sql.substr(at, sql.find_first_of(" \n,;)", at) - at);
-      if (kOwnTables.find(" " + name + " ") == std::string_view::npos) continue;
+      if (kWaybillTableNames.find(" " + name + " ") == std::string_view::npos) continue;
       sql.insert(at, prefix);
       at += prefix.size();
     }
@@ -84,7 +84,7 @@ std::string qualified(std::string sql, const std::string& prefix) {
 
 }  // namespace
 
-Prepared::Prepared(Pipeline& pipeline, const SessionValues& session, std::string_view sql)
+PreparedStatement::PreparedStatement(Pipeline& pipeline, const SessionValues& session, std::string_view sql)
     : pipeline_(pipeline), session_(session) {
   // The session's values are numbered after all others, so the first pass only counts.
   const auto translate = [&] {
@@ -114,40 +114,42 @@ Prepared::Prepared(Pipeline& pipeline, const SessionValues& session, std::string
     return text;
   };
   (void)translate();
-  request_.sql = qualified(translate(), session_.schema);
-  request_.is_report = sql.find("/* report */") != std::string_view::npos;
+  request_.sql = with_schema_prefix(translate(), session_.schema);
+  request_.uses_default_planner = sql.find("/* report */") != std::string_view::npos;
   request_.types.resize(placeholder_count_ + session_value_names_.size());
   request_.values.resize(request_.types.size());
 }
 
-void Prepared::place(Oid type, std::optional<std::string> value) {
+void PreparedStatement::bind_next_parameter(Oid type, std::optional<std::string> value) {
   if (const std::size_t at = added_++; at < request_.types.size()) {
     request_.types[at] = type;
     request_.values[at] = std::move(value);
   }
 }
 
-void Prepared::put(std::int64_t value) { place(kInt8, std::to_string(value)); }
+void PreparedStatement::put(std::int64_t value) { bind_next_parameter(kInt8, std::to_string(value)); }
 
 // The server refuses a text with a NUL or one that is not UTF-8. Such a value can only be searched for, in vain.
-void Prepared::put(std::string_view value) {
+void PreparedStatement::put(std::string_view value) {
   std::string text(value);
   if (value.find('\0') != std::string_view::npos || !utf8_length(value))
     std::replace_if(
         text.begin(), text.end(), [](unsigned char c) { return c == 0 || c > 0x7F; }, '\x1A');
-  place(0, std::move(text));
+  bind_next_parameter(0, std::move(text));
 }
 
-void Prepared::put(Timestamp value) {
-  place(kTimestamptz, value < remote::kFirstTime ? "-infinity" : value > kLastTime ? "infinity" : format_time(value));
+void PreparedStatement::put(Timestamp value) {
+  bind_next_parameter(kTimestamptz, value < remote::kFirstTime ? "-infinity"
+                                    : value > kLastTime        ? "infinity"
+                                                               : format_time(value));
 }
 
-Statement& Prepared::add_bytes(std::string_view bytes) {
-  place(kBytea, dialect().bytes_parameter(bytes));
+Statement& PreparedStatement::add_bytes(std::string_view bytes) {
+  bind_next_parameter(kBytea, dialect().bytes_parameter(bytes));
   return *this;
 }
 
-Request& Prepared::request() {
+Request& PreparedStatement::request() {
   if (added_ < placeholder_count_)
     throw StorageError(ErrorCode::invalid, "a statement got fewer values than it has places for");
   added_ = placeholder_count_;
@@ -157,63 +159,63 @@ Request& Prepared::request() {
     else if (name == "$schema")
       put(session_.schema);
     else
-      put(name == "$new_floor" ? session_.new_floor : session_.open_floor);
+      put(name == "$new_floor" ? session_.new_event_id_floor : session_.unsettled_event_id_floor);
   }
   return request_;
 }
 
-std::size_t Prepared::run() {
+std::size_t PreparedStatement::run() {
   pipeline_.run(std::array{&request()});
-  row_ = 0;
+  row_index_ = 0;
   return static_cast<std::size_t>(std::strtoull(PQcmdTuples(request_.result.get()), nullptr, 10));
 }
 
-void Prepared::open_rows() {
-  const Source source = std::exchange(next_source_, Source::whole);
-  if (source == Source::streamed) pipeline_.stream(request());
-  if (source == Source::whole) run();
-  streamed_ = source == Source::streamed;
-  row_ = streamed_ ? 0 : -1;
+void PreparedStatement::open_rows() {
+  const RowSource source = std::exchange(next_row_source_, RowSource::whole);
+  if (source == RowSource::streamed) pipeline_.stream(request());
+  if (source == RowSource::whole) run();
+  is_streaming_ = source == RowSource::streamed;
+  row_index_ = is_streaming_ ? 0 : -1;
 }
 
-bool Prepared::next() { return streamed_ ? pipeline_.next_row(request_) : ++row_ < rows(); }
+bool PreparedStatement::next() { return is_streaming_ ? pipeline_.next_row(request_) : ++row_index_ < rows(); }
 
-void Prepared::close_rows() noexcept {
-  if (std::exchange(streamed_, false)) pipeline_.drain();
+void PreparedStatement::close_rows() noexcept {
+  if (std::exchange(is_streaming_, false)) pipeline_.drain();
   request_.result.reset();
 }
 
-std::string_view Prepared::bytes(int column) const {
+std::string_view PreparedStatement::bytes(int column) const {
   const PGresult* result = request_.result.get();
-  return {PQgetvalue(result, row_, column), static_cast<std::size_t>(PQgetlength(result, row_, column))};
+  return {PQgetvalue(result, row_index_, column), static_cast<std::size_t>(PQgetlength(result, row_index_, column))};
 }
 
-Statement::Type Prepared::type(int column) const {
-  if (PQgetisnull(request_.result.get(), row_, column) != 0) return Type::null;
+Statement::Type PreparedStatement::type(int column) const {
+  if (PQgetisnull(request_.result.get(), row_index_, column) != 0) return Type::null;
   const Oid of = oid(column);
   if (of == kBool || of == kInt2 || of == kInt4 || of == kInt8) return Type::integer;
   if (of == kTimestamptz || of == kTimestamp || of == kDate) return Type::other;
   return of == kBytea ? Type::bytes : Type::text;
 }
 
-std::int64_t Prepared::integer(int column) const {
-  if (type(column) != Type::text) return signed_number(bytes(column));
+std::int64_t PreparedStatement::integer(int column) const {
+  if (type(column) != Type::text) return read_big_endian_signed(bytes(column));
   return std::strtoll(std::string(text(column)).c_str(), nullptr, 10);
 }
 
 // A schema tool may have given a column of waybill's tables one of these types.
-std::string_view Prepared::text(int column) const {
+std::string_view PreparedStatement::text(int column) const {
   const std::string_view value = bytes(column);
   if (value.empty()) return value;
-  if (type(column) == Type::integer) return texts_[column] = std::to_string(signed_number(value));
-  if (oid(column) == kNumeric) return texts_[column] = numeric_text(value);
-  if (oid(column) == kUuid) return texts_[column] = uuid_text(value);
-  if (oid(column) == kPaddedText) return value.substr(0, value.find_last_not_of(' ') + 1);
+  if (type(column) == Type::integer) return converted_texts_[column] = std::to_string(read_big_endian_signed(value));
+  if (oid(column) == kNumeric) return converted_texts_[column] = numeric_text(value);
+  if (oid(column) == kUuid) return converted_texts_[column] = uuid_text(value);
+  if (oid(column) == kBpchar) return value.substr(0, value.find_last_not_of(' ') + 1);
   return oid(column) == kJsonb ? value.substr(1) : value;  // The first byte is the version of the format.
 }
 
 // A time without a zone is read as UTC, in which the session writes it.
-Timestamp Prepared::time(int column) const {
+Timestamp PreparedStatement::time(int column) const {
   if (is_null(column)) return {};
   constexpr std::int64_t kMostDays = 4'000'000;
   const Duration since = oid(column) == kDate ? std::chrono::days{std::clamp(integer(column), -kMostDays, kMostDays)}
@@ -230,7 +232,7 @@ std::string literal(const std::string& text) {
 }
 
 std::string render(std::string_view text, std::vector<backends::Substitution> more) {
-  more.insert(more.end(), kNames.begin(), kNames.end());
+  more.insert(more.end(), kSqlSubstitutions.begin(), kSqlSubstitutions.end());
   return backends::render_sql(text, more);
 }
 
@@ -245,16 +247,17 @@ backends::Driver driver_of(Pipeline& pipeline, const SessionValues& session) {
   const auto has_table = [](Statements& statements, std::string_view name) {
     return first_integer(statements.get(sql::postgres::has_relation).add(name)) == 1;
   };
-  return {.dialect = &dialect(),
-          .prepare = [&](const std::string& sql) { return std::make_unique<Prepared>(pipeline, session, sql); },
-          .execute = execute,
-          .text = [](std::string_view name) { return backends::text_among(sql::postgres::kQueries, name); },
-          .migrations = sql::postgres::kSchema.size(),
-          .names = kNames,
-          .list_places = true,
-          .id_before = [](std::int64_t a, std::int64_t b) { return a < b; },
-          .has_table = has_table,
-          .kept_name = fitted};
+  return {
+      .dialect = &dialect(),
+      .prepare = [&](const std::string& sql) { return std::make_unique<PreparedStatement>(pipeline, session, sql); },
+      .execute = execute,
+      .text = [](std::string_view name) { return backends::text_among(sql::postgres::kQueries, name); },
+      .migrations = sql::postgres::kSchema.size(),
+      .names = kSqlSubstitutions,
+      .list_places = true,
+      .id_before = [](std::int64_t a, std::int64_t b) { return a < b; },
+      .has_table = has_table,
+      .kept_name = fitted};
 }
 
 }  // namespace waybill::postgres

@@ -18,34 +18,34 @@ inline constexpr std::int64_t kLowestId = std::numeric_limits<std::int64_t>::min
 /// callers need not. For the two floors, see postgres_floors.hpp.
 struct SessionValues {
   const IClock* clock{nullptr};  ///< `$now`. If it is nullptr, that is the server's time.
-  std::int64_t new_floor{kLowestId};
-  std::int64_t open_floor{kLowestId};
+  std::int64_t new_event_id_floor{kLowestId};
+  std::int64_t unsettled_event_id_floor{kLowestId};
   /// `$schema`: the result of schema_prefix(). A statement puts it before the names of waybill's own tables.
   std::string schema{};
 };
 
 /// One SQL statement and its current rows. Its parameters are `?` or `$1`, `$2` and so on, and values beyond the last
 /// of them are ignored. Preparing it sends nothing to the server, so a missing table is noticed only when it runs.
-class Prepared final : public Statement {
+class PreparedStatement final : public Statement {
  public:
-  Prepared(Pipeline& pipeline, const SessionValues& session, std::string_view sql);
+  PreparedStatement(Pipeline& pipeline, const SessionValues& session, std::string_view sql);
 
   /// Returns the statement with its values, for Pipeline::run().
   [[nodiscard]] Request& request();
   /// Makes the next Query read the result of that run.
   Statement& fetched() {
-    next_source_ = Source::fetched;
+    next_row_source_ = RowSource::fetched;
     return *this;
   }
 
   Statement& add_bytes(std::string_view bytes) override;
   Statement& streamed() override {
-    next_source_ = Source::streamed;
+    next_row_source_ = RowSource::streamed;
     return *this;
   }
   std::size_t run() override;
   /// The text must end with `RETURNING id`.
-  [[nodiscard]] std::int64_t inserted_id() const override { return row_ < rows() ? integer(0) : 0; }
+  [[nodiscard]] std::int64_t inserted_id() const override { return row_index_ < rows() ? integer(0) : 0; }
   bool next() override;
   [[nodiscard]] int columns() const override { return PQnfields(request_.result.get()); }
   [[nodiscard]] Type type(int column) const override;
@@ -54,21 +54,21 @@ class Prepared final : public Statement {
   [[nodiscard]] Timestamp time(int column) const override;
 
  private:
-  enum class Source { whole, streamed, fetched };
+  enum class RowSource { whole, streamed, fetched };
 
-  void put(std::nullptr_t) override { place(0, std::nullopt); }
+  void put(std::nullptr_t) override { bind_next_parameter(0, std::nullopt); }
   void put(std::int64_t value) override;
   void put(std::string_view value) override;
   void put(Timestamp value) override;
-  void put_list(std::span<const std::int64_t> ids) override { put_padded(ids); }
-  void put_list(std::span<const std::string_view> items) override { put_padded(items); }
+  void put_list(std::span<const std::int64_t> ids) override { put_padded_list(ids); }
+  void put_list(std::span<const std::string_view> items) override { put_padded_list(items); }
   template <class Item>
-  void put_padded(std::span<const Item> items) {
+  void put_padded_list(std::span<const Item> items) {
     for (std::size_t at = 0; at < padded(items.size()); ++at) put(items[std::min(at, items.size() - 1)]);
   }
   void open_rows() override;
   void close_rows() noexcept override;
-  void place(Oid type, std::optional<std::string> value);
+  void bind_next_parameter(Oid type, std::optional<std::string> value);
   [[nodiscard]] int rows() const { return PQntuples(request_.result.get()); }
   [[nodiscard]] std::string_view bytes(int column) const;
   [[nodiscard]] Oid oid(int column) const { return PQftype(request_.result.get(), column); }
@@ -78,10 +78,11 @@ class Prepared final : public Statement {
   Request request_;
   std::size_t placeholder_count_{0};
   std::vector<std::string> session_value_names_;  ///< The session's values that follow those of the caller.
-  int row_{0};
-  bool streamed_{false};
-  Source next_source_{Source::whole};
-  mutable std::map<int, std::string> texts_;  ///< By column, for the types whose binary form is not their text.
+  int row_index_{0};
+  bool is_streaming_{false};
+  RowSource next_row_source_{RowSource::whole};
+  mutable std::map<int, std::string>
+      converted_texts_;  ///< By column, for the types whose binary form is not their text.
 };
 
 /// Returns the quoted schema and a dot, or nothing for an empty name.

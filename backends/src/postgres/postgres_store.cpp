@@ -19,10 +19,10 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::chrono::seconds kCheckRowsEvery{5};
+constexpr std::chrono::seconds kRowSecurityCheckInterval{5};
 /// Work that skips the check for row-level security. A producer need not see others' rows, and `doctor` has its own
 /// finding.
-constexpr std::array<std::string_view, 5> kNeedsNoRows{"append", "inbox", "now", "note", "doctor"};
+constexpr std::array<std::string_view, 5> kExemptFromRowSecurityCheck{"append", "inbox", "now", "note", "doctor"};
 
 /// Returns the name for messages, which must not show the rest of the connection text.
 std::string database_of(const PostgresOptions& options) {
@@ -37,7 +37,7 @@ std::string database_of(const PostgresOptions& options) {
 }
 
 /// Returns a part for each partial index that may have events of the page. The filter allows no finished event.
-std::vector<remote::Part> unsettled_parts(const EventFilter& filter, const Page& page) {
+std::vector<remote::Part> unsettled_index_subqueries(const EventFilter& filter, const Page& page) {
   std::vector<remote::Part> parts;
   // No condition but the part's own may name an index, so those of the filter are hidden in an expression.
   const auto add = [&](std::string_view rows, const std::string& id, std::string order) {
@@ -68,7 +68,7 @@ std::vector<remote::Part> unsettled_parts(const EventFilter& filter, const Page&
 
 /// Events that wait for a time are indexed by that time, so a page has to sort them all. But where they are many, the
 /// table's newest rows mostly fill the first page. Returns the part that reads those, if it is worth trying.
-std::optional<remote::Part> newest_part(const EventFilter& filter, const Page& page) {
+std::optional<remote::Part> newest_rows_subquery(const EventFilter& filter, const Page& page) {
   constexpr std::size_t kLargestPage = 1000;
   constexpr std::size_t kRowsPerEvent = 4;
   const bool may_wait = remote::may_have(filter, Status::pending) && !filter.aggregate_id;
@@ -82,25 +82,26 @@ std::optional<remote::Part> newest_part(const EventFilter& filter, const Page& p
 
 class PostgresStoreTimes final : public backends::StoreTimes {
  public:
-  explicit PostgresStoreTimes(Store& store) : store_(store), is_ours_(store.table().traits().archive) {}
+  explicit PostgresStoreTimes(Store& store) : store_(store), is_waybill_table_(store.table().traits().archive) {}
 
   [[nodiscard]] std::string place() const override {
     const PostgresOptions& options = store_.options();
     return options.connection + " " + options.schema + " " + (options.table ? options.table->table : "");
   }
   // Waybill's tables have timestamptz, which leaves no doubt about a zone.
-  [[nodiscard]] bool counts_only() const override { return is_ours_; }
-  [[nodiscard]] bool is_zone_told() const override {
-    return is_ours_ || backends::is_zone_told(store_.connection().statements().driver(), *store_.options().table);
+  [[nodiscard]] bool has_only_epoch_times() const override { return is_waybill_table_; }
+  [[nodiscard]] bool is_zone_configured() const override {
+    return is_waybill_table_ ||
+           backends::is_zone_configured(store_.connection().statements().driver(), *store_.options().table);
   }
   Offsets offsets() override {
-    if (counts_only()) return {Duration{0}, std::nullopt, true};
+    if (has_only_epoch_times()) return {Duration{0}, std::nullopt, true};
     return offsets_on_server(store_.connection().statements(), *store_.options().table, store_.now_in_transaction());
   }
 
  private:
   Store& store_;
-  bool is_ours_;  ///< Only the outbox and the table of messages have an archive.
+  bool is_waybill_table_;  ///< Only the outbox and the table of messages have an archive.
 };
 
 }  // namespace
@@ -114,33 +115,35 @@ bool Store::apply_rules() { return apply_server_rules(*this, options_, settings(
 std::unique_ptr<remote::Connection> Store::connect() {
   // The mode is no longer `create` once the tables are there.
   auto connection = std::make_unique<Connection>(remote::in_mode(options_, settings().mode));
-  require_visible_version(connection->statements());
+  require_schema_version_visible(connection->statements());
   return connection;
 }
 
 void Store::check_access(std::string_view doing) {
-  if (std::find(kNeedsNoRows.begin(), kNeedsNoRows.end(), doing) != kNeedsNoRows.end()) return;
-  if (!options_.table && (doing == "claim" || doing == "exchange")) connection().require_claimable(rows());
+  if (std::find(kExemptFromRowSecurityCheck.begin(), kExemptFromRowSecurityCheck.end(), doing) !=
+      kExemptFromRowSecurityCheck.end())
+    return;
+  if (!options_.table && (doing == "claim" || doing == "exchange")) connection().require_claimable_columns(rows());
   const auto now = std::chrono::steady_clock::now();
-  if (now < check_rows_at_) return;
-  require_all_rows(connection().statements(), tables_in_use(table()), options_.mode);
-  check_rows_at_ = now + kCheckRowsEvery;
+  if (now < next_row_security_check_) return;
+  require_no_hidden_rows(connection().statements(), tables_in_use(table()), options_.mode);
+  next_row_security_check_ = now + kRowSecurityCheckInterval;
 }
 
 void Store::start_over() {
   remote::Store::start_over();
-  const auto turn = take_turn();
-  if (is_connected()) connection().floors().sweep_soon();
+  const auto turn = lock_connection();
+  if (is_connected()) connection().floors().request_full_scan();
 }
 
 std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                        std::string_view columns) {
   const bool has_own_index = filter.ids || filter.event_no || filter.trace_id;
   if (backends::is_about_unsettled(filter) && !has_own_index) {
-    if (const std::optional<remote::Part> newest = newest_part(filter, page))
+    if (const std::optional<remote::Part> newest = newest_rows_subquery(filter, page))
       if (std::vector<Event> events = remote::read_parts(view, {*newest}, page, columns); is_full(page, events))
         return events;
-    const std::vector<remote::Part> parts = unsettled_parts(filter, page);
+    const std::vector<remote::Part> parts = unsettled_index_subqueries(filter, page);
     return parts.empty() ? std::vector<Event>{} : remote::read_parts(view, parts, page, columns);
   }
   remote::Conditions conditions = remote::conditions_of(filter, page);
@@ -149,7 +152,7 @@ std::vector<Event> Store::read_indexed(Statements& view, const EventFilter& filt
   return remote::read_parts(view, {{std::move(conditions), ""}}, page, columns);
 }
 
-std::string_view Store::missing_replay_index() {
+std::string_view Store::missing_replay_index_ddl() {
   Statement& index = rows().get(sql::postgres::has_index).add("idx_outbox_published", backends::kOutboxName);
   return first_integer(index) == 1 ? "" : "`waybill init --indexes full`";
 }

@@ -13,10 +13,10 @@ class Store final : public remote::Store {
   using Options = PostgresOptions;
 
   /// The state of the fast path that claims in one round trip (postgres_claim.cpp).
-  struct DirectClaims {
-    unsigned skipped{0};  ///< How many more claims skip the fast path.
-    unsigned pause{0};    ///< The value that `skipped` got after the last try.
-    Timestamp last_claim{};
+  struct DirectClaimState {
+    unsigned claims_left_to_skip{0};  ///< How many more claims skip the fast path.
+    unsigned last_skip_count{0};      ///< The value that `claims_left_to_skip` got after the last try.
+    Timestamp last_claim_time{};
     std::uint64_t full_scan{0};
   };
 
@@ -24,23 +24,25 @@ class Store final : public remote::Store {
 
   [[nodiscard]] const PostgresOptions& options() const noexcept { return options_; }
   [[nodiscard]] Connection& connection() { return static_cast<Connection&>(remote::Store::connection()); }
-  [[nodiscard]] DirectClaims& direct_claims() noexcept { return direct_claims_; }
+  [[nodiscard]] DirectClaimState& direct_claims() noexcept { return direct_claims_; }
 
   void start_over() override;
   std::vector<Event> read_indexed(Statements& view, const EventFilter& filter, const Page& page,
                                   std::string_view columns) override;
-  std::string_view missing_replay_index() override;
+  std::string_view missing_replay_index_ddl() override;
 
  private:
   std::unique_ptr<remote::Connection> connect() override;
   void migrate() override;
   bool apply_rules() override;
   void check_access(std::string_view doing) override;
-  void scan_from_front(bool does) override { does ? connection().floors().suspend() : connection().floors().apply(); }
+  void set_scans_from_index_start(bool does) override {
+    does ? connection().floors().suspend() : connection().floors().apply();
+  }
 
   PostgresOptions options_;
-  DirectClaims direct_claims_;
-  std::chrono::steady_clock::time_point check_rows_at_{};
+  DirectClaimState direct_claims_;
+  std::chrono::steady_clock::time_point next_row_security_check_{};
 };
 
 [[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);

@@ -18,7 +18,7 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr int kFirstWithSystemRoots = 160000;
+constexpr int kMinLibpqWithSystemRoots = 160000;
 
 /// An older libpq refuses these settings in a URL or a service file, but does not look at their variables.
 struct NewerLibpqVariable {
@@ -37,8 +37,8 @@ constexpr std::array<NewerLibpqVariable, 3> kNewerVariables{{{"PGREQUIREAUTH", "
 
 /// To an older libpq, "system" is the name of a missing file. A newer one looks where its OpenSSL was built to look,
 /// which is wrong if it was built for another distribution.
-std::string system_authorities() {
-  const bool knows_system = PQlibVersion() >= kFirstWithSystemRoots;
+std::string system_ca_bundle() {
+  const bool knows_system = PQlibVersion() >= kMinLibpqWithSystemRoots;
   if (knows_system && std::getenv("SSL_CERT_DIR") != nullptr) return "system";
   if (const char* named = std::getenv("SSL_CERT_FILE"); named != nullptr && *named != 0) return named;
   for (const char* file : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
@@ -85,7 +85,7 @@ TlsOverrides tls_overrides(std::map<std::string, std::string> settings) {
   if (!trusts_system) return {};
   if (mode != "prefer" && mode != "verify-full")
     refuse_to_connect("sslmode=" + mode + " is too weak for sslrootcert=system; use verify-full");
-  return {"verify-full", system_authorities()};
+  return {"verify-full", system_ca_bundle()};
 }
 
 }  // namespace waybill::postgres

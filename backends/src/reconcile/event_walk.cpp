@@ -12,12 +12,12 @@ namespace waybill::backends {
 namespace {
 
 // These texts are not in sql/, whose statements are part of every build.
-constexpr std::string_view kEndOfSlice = "SELECT id FROM {events} WHERE {range} ORDER BY id LIMIT 1 OFFSET 1999";
+constexpr std::string_view kLastIdOfSliceSql = "SELECT id FROM {events} WHERE {range} ORDER BY id LIMIT 1 OFFSET 1999";
 /// The CASE keeps the planner from using another index, which it would read anew for each slice.
-constexpr std::string_view kRowsOfSlice =
+constexpr std::string_view kRowsOfSliceSql =
     "SELECT {columns} FROM {events} WHERE {range} AND CASE WHEN {conditions} THEN 1 ELSE 0 END = 1";
-constexpr std::string_view kAllRows = "SELECT /* report */ {columns} FROM {events} WHERE {conditions}";
-constexpr std::string_view kOldestArchived =
+constexpr std::string_view kAllRowsSql = "SELECT /* report */ {columns} FROM {events} WHERE {conditions}";
+constexpr std::string_view kOldestArchivedTimeSql =
     "SELECT /* report */ update_time FROM biz_outbox_event_archive ORDER BY update_time LIMIT 1";
 
 template <class Use>
@@ -40,29 +40,29 @@ void for_each_condition(const EventFilter& filter, Use use) {
 class TableWalk {
  public:
   TableWalk(OpenStore& store, const EventFilter& filter, bool archive)
-      : store_(store), filter_(filter), archive_(archive) {
+      : store_(store), filter_(filter), reads_archive_(archive) {
     for_each_condition(filter, [&](const char* text, const auto&) { conditions_.append(" AND ").append(text); });
   }
 
-  void in_slices(const detail::IEventWalk::Visitor& visit) {
+  void visit_in_slices(const detail::IEventWalk::Visitor& visit) {
     Slice slice;
     do {
       std::vector<Event> events = store_.read("reconcile", [&] {
-        slice.last = first_integer(*prepare(kEndOfSlice, {slice.after, {}}));
-        return rows_of(with_filter(*prepare(kRowsOfSlice, slice)), read_event);
+        slice.last = first_integer(*prepare(kLastIdOfSliceSql, {slice.after, {}}));
+        return rows_of(with_filter(*prepare(kRowsOfSliceSql, slice)), read_event);
       });
-      for (Event& event : events) event.archived = archive_;
+      for (Event& event : events) event.archived = reads_archive_;
       visit(events);
       slice.after = slice.last;
     } while (slice.after);
   }
 
   /// Reads all rows with one statement, for a table whose rows have no ids of their own.
-  void in_one_statement(const detail::IEventWalk::Visitor& visit) {
+  void visit_in_one_statement(const detail::IEventWalk::Visitor& visit) {
     bool has_visited = false;
     store_.read("reconcile", [&] {
       if (has_visited) throw StorageError(ErrorCode::unavailable, "the reading of the table was interrupted");
-      const auto statement = prepare(kAllRows, {});
+      const auto statement = prepare(kAllRowsSql, {});
       for (const Query rows(with_filter(*statement).streamed()); rows->next(); has_visited = true) {
         Event event = read_event(*rows);
         visit({&event, 1});
@@ -80,7 +80,7 @@ class TableWalk {
     Table& table = store_.table();
     const Driver& driver = table.view(View::all).driver();
     TableTexts texts = table.view(View::all).texts();
-    if (archive_ && !texts.is_outbox()) {  // The job queue's archive has its columns, so the same view reads it.
+    if (reads_archive_ && !texts.is_outbox()) {  // The job queue's archive has its columns, so the same view reads it.
       const std::string& name = table.upkeep().texts().table;
       const auto as_source = [&](const std::string& one) { return driver.dialect->quoted_table(one) + " AS t "; };
       texts.table = replaced_everywhere(texts.table, as_source(name), as_source(name + "_archive"));
@@ -88,10 +88,11 @@ class TableWalk {
     const std::string range = std::string{slice.after ? "id > ?" : "1 = 1"} + (slice.last ? " AND id <= ?" : "");
     auto statement =
         Statements(driver, texts)
-            .prepare(text, {{"events", archive_ && texts.is_outbox() ? "biz_outbox_event_archive" : "biz_outbox_event"},
-                            {"columns", glance_columns(texts)},
-                            {"range", range},
-                            {"conditions", conditions_}});
+            .prepare(text,
+                     {{"events", reads_archive_ && texts.is_outbox() ? "biz_outbox_event_archive" : "biz_outbox_event"},
+                      {"columns", glance_columns(texts)},
+                      {"range", range},
+                      {"conditions", conditions_}});
     for (const auto& id : {slice.after, slice.last})
       if (id) table.add_key(*statement, *id);
     return statement;
@@ -104,7 +105,7 @@ class TableWalk {
 
   OpenStore& store_;
   const EventFilter& filter_;
-  bool archive_;
+  bool reads_archive_;
   std::string conditions_{"deleted = 0"};
 };
 
@@ -114,14 +115,14 @@ class TableWalk {
 void walk_events(OpenStore& store, const EventFilter& filter, const detail::IEventWalk::Visitor& visit) {
   const Table::Traits traits = store.guarded("reconcile", [&] { return store.table().traits(); });
   TableWalk live(store, filter, false);
-  traits.late_ids ? live.in_one_statement(visit) : live.in_slices(visit);
-  if (traits.archive) TableWalk(store, filter, true).in_slices(visit);
+  traits.assigns_ids_on_discovery ? live.visit_in_one_statement(visit) : live.visit_in_slices(visit);
+  if (traits.archive) TableWalk(store, filter, true).visit_in_slices(visit);
 }
 
 std::optional<Timestamp> oldest_in_archive(OpenStore& store) {
   return store.read("reconcile", [&] {
     Table& table = store.table();
-    return table.traits().archive ? first_time(table.upkeep().get(kOldestArchived)) : std::nullopt;
+    return table.traits().archive ? first_time(table.upkeep().get(kOldestArchivedTimeSql)) : std::nullopt;
   });
 }
 

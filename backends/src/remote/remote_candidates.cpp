@@ -11,88 +11,95 @@ namespace {
 
 constexpr std::string_view kCandidateColumns =
     "id, next_retry_time, aggregate_type, aggregate_id, publish_channel, topic, event_type, routing_key";
-constexpr std::string_view kId = "id";
-constexpr std::string_view kIdAndAggregate = "id, aggregate_id";
-constexpr std::string_view kExactTries = "= ?";
-constexpr std::string_view kAtLeastTries = ">= ?";
-constexpr std::size_t kMostRuns = 32;   ///< The last run covers all higher counts, so it has to be sorted.
-constexpr std::size_t kSpareRows = 25;  ///< Partitions are not filled evenly.
+constexpr std::string_view kIdColumn = "id";
+constexpr std::string_view kIdAndAggregateColumns = "id, aggregate_id";
+constexpr std::string_view kRetryCountEqualsSql = "= ?";
+constexpr std::string_view kRetryCountAtLeastSql = ">= ?";
+constexpr std::size_t kMaxReleasedRetryCounts = 32;  ///< The last run covers all higher counts, so it has to be sorted.
+constexpr std::size_t kExtraRowsForPartitionSkew = 25;  ///< Partitions are not filled evenly.
 
 }  // namespace
 
-void CandidateReader::begin_claim(IndexFront front, Partitions partitions) {
-  front_ = std::move(front);
+void CandidateReader::begin_claim(ClaimIndexFront front, Partitions partitions) {
+  index_front_ = std::move(front);
   partitions_ = partitions;
 }
 
 // The first page has no lower bound on the time, because MySQL's zero date sorts before any time that can be bound.
-Candidates CandidateReader::timed(IndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
-                                  std::size_t most) {
-  if (front_.lacks(kind)) return {};
+Candidates CandidateReader::read_due_timed(ClaimIndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
+                                           std::size_t most) {
+  if (index_front_.is_known_empty(kind)) return {};
   const std::string_view order = in_order ? "next_retry_time, id" : "next_retry_time";
   const bool midway = in_order && time > kFirstTime;
   const std::string_view since = midway ? "next_retry_time >= ? AND " : "";
   Statement& query = statements_.get(
-      statements_.text(kind == IndexFront::Kind::retry ? "look_retries" : "look_scheduled"),
+      statements_.text(kind == ClaimIndexFront::Kind::retry ? "look_retries" : "look_scheduled"),
       midway ? since.data() : order.data(), {{"lean", kCandidateColumns}, {"order", order}, {"since", since}});
   if (midway) query.add(time);
   return read(query.add(std::max(time, kFirstTime)).add_id(id).add(most));
 }
 
 Candidates CandidateReader::fresh(std::int64_t after, std::int64_t until, std::size_t most) {
-  if (front_.lacks(IndexFront::Kind::fresh)) return {};
-  return with_released(read(add_range(new_events_query(kCandidateColumns, "AND deleted = 0"), after, until).add(most)),
-                       after, until, most);
+  if (index_front_.is_known_empty(ClaimIndexFront::Kind::fresh)) return {};
+  return merge_released_events(
+      read(bind_id_range(new_events_query(kCandidateColumns, "AND deleted = 0"), after, until).add(most)), after, until,
+      most);
 }
 
-Candidates CandidateReader::fresh_ids(std::int64_t after, std::size_t most) {
-  constexpr IndexFront::Kind kFresh = IndexFront::Kind::fresh;
+Candidates CandidateReader::read_new_event_ids(std::int64_t after, std::size_t most) {
+  constexpr ClaimIndexFront::Kind kFresh = ClaimIndexFront::Kind::fresh;
   const bool has_all = partitions_.all();
   Candidates candidates;
-  if (front_.has_all(kFresh) && (has_all || front_.lacks(kFresh))) {
-    for (const IndexFront::Entry& one : front_.entries)
+  if (index_front_.has_all(kFresh) && (has_all || index_front_.is_known_empty(kFresh))) {
+    for (const ClaimIndexFront::Entry& one : index_front_.entries)
       if (one.kind == kFresh && one.tries == 0) candidates.push_back({.id = one.id});
-    return first_by_id(std::move(candidates), most);
+    return keep_lowest_ids(std::move(candidates), most);
   }
   const auto own = static_cast<std::size_t>(std::max(std::popcount(partitions_.bits), 1));
-  const std::size_t rows_read = has_all ? most : (most + most / 4 + kSpareRows) * Partitions::kCount / own;
-  const Query rows(add_range(new_events_query(has_all ? kId : kIdAndAggregate, ""), after, kNoEnd).add(rows_read));
+  const std::size_t rows_read =
+      has_all ? most : (most + most / 4 + kExtraRowsForPartitionSkew) * Partitions::kCount / own;
+  const Query rows(
+      bind_id_range(new_events_query(has_all ? kIdColumn : kIdAndAggregateColumns, ""), after, kNoEnd).add(rows_read));
   while (candidates.size() < most && rows->next())
     if (has_all || partitions_.has(rows->text(1))) candidates.push_back({.id = rows->integer(0)});
   return candidates;
 }
 
-Candidates CandidateReader::run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most) {
+Candidates CandidateReader::read_due_of_aggregate(const Candidate::AggregateKey& aggregate, std::int64_t until,
+                                                  std::size_t most) {
   Statement& query =
       statements_.get(statements_.text("aggregate_run"), kCandidateColumns.data(), {{"lean", kCandidateColumns}});
   return read(query.add(aggregate.first, aggregate.second).add_id(until).add(most));
 }
 
-bool CandidateReader::find_released() {
-  constexpr IndexFront::Kind kFresh = IndexFront::Kind::fresh;
-  released_retry_counts_.clear();
-  const auto is_released = [](const IndexFront::Entry& one) { return one.kind == kFresh && one.tries != 0; };
-  if (front_.has_all(kFresh) && std::none_of(front_.entries.begin(), front_.entries.end(), is_released)) return false;
-  while (seed_index_ && released_retry_counts_.size() < kMostRuns) {
+bool CandidateReader::find_released_events() {
+  constexpr ClaimIndexFront::Kind kFresh = ClaimIndexFront::Kind::fresh;
+  retry_counts_of_released_.clear();
+  const auto is_released = [](const ClaimIndexFront::Entry& one) { return one.kind == kFresh && one.tries != 0; };
+  if (index_front_.has_all(kFresh) &&
+      std::none_of(index_front_.entries.begin(), index_front_.entries.end(), is_released))
+    return false;
+  while (index_has_retry_count_ && retry_counts_of_released_.size() < kMaxReleasedRetryCounts) {
     const auto tries =
         first_integer(statements_.named("next_released")
-                          .add(released_retry_counts_.empty() ? -kNoEnd : released_retry_counts_.back()));
+                          .add(retry_counts_of_released_.empty() ? -kNoEnd : retry_counts_of_released_.back()));
     if (!tries) break;
-    released_retry_counts_.push_back(*tries);
+    retry_counts_of_released_.push_back(*tries);
   }
-  return !released_retry_counts_.empty();
+  return !retry_counts_of_released_.empty();
 }
 
-Candidates CandidateReader::with_released(Candidates fresh, std::int64_t after, std::int64_t until, std::size_t most) {
-  if (released_retry_counts_.empty()) return fresh;
-  for (std::size_t run = 0; run < released_retry_counts_.size(); ++run) {
-    const std::string_view tries = run + 1 == kMostRuns ? kAtLeastTries : kExactTries;
+Candidates CandidateReader::merge_released_events(Candidates fresh, std::int64_t after, std::int64_t until,
+                                                  std::size_t most) {
+  if (retry_counts_of_released_.empty()) return fresh;
+  for (std::size_t run = 0; run < retry_counts_of_released_.size(); ++run) {
+    const std::string_view tries = run + 1 == kMaxReleasedRetryCounts ? kRetryCountAtLeastSql : kRetryCountEqualsSql;
     Statement& query = statements_.get(statements_.text("look_released"), tries.data(),
                                        {{"lean", kCandidateColumns}, {"tries", tries}});
-    for (Candidate& one : read(add_range(query.add(released_retry_counts_[run]), after, until).add(most)))
+    for (Candidate& one : read(bind_id_range(query.add(retry_counts_of_released_[run]), after, until).add(most)))
       fresh.push_back(std::move(one));
   }
-  return first_by_id(std::move(fresh), most);
+  return keep_lowest_ids(std::move(fresh), most);
 }
 
 Candidates CandidateReader::read(Statement& scan) const {
@@ -108,7 +115,7 @@ Candidates CandidateReader::read(Statement& scan) const {
   });
 }
 
-Candidates CandidateReader::first_by_id(Candidates candidates, std::size_t most) const {
+Candidates CandidateReader::keep_lowest_ids(Candidates candidates, std::size_t most) const {
   std::sort(candidates.begin(), candidates.end(),
             [this](const Candidate& a, const Candidate& b) { return statements_.driver().id_before(a.id, b.id); });
   if (candidates.size() > most) candidates.resize(most);
@@ -116,12 +123,13 @@ Candidates CandidateReader::first_by_id(Candidates candidates, std::size_t most)
 }
 
 Statement& CandidateReader::new_events_query(std::string_view columns, std::string_view kept) {
-  return statements_.get(statements_.text("look_new"), columns.data(),
-                         {{"lean", columns}, {"fresh", seed_index_ ? "AND retry_count = 0" : ""}, {"kept", kept}});
+  return statements_.get(
+      statements_.text("look_new"), columns.data(),
+      {{"lean", columns}, {"fresh", index_has_retry_count_ ? "AND retry_count = 0" : ""}, {"kept", kept}});
 }
 
 /// Binds `id >= ? AND id <= ?`.
-Statement& CandidateReader::add_range(Statement& query, std::int64_t after, std::int64_t until) const {
+Statement& CandidateReader::bind_id_range(Statement& query, std::int64_t after, std::int64_t until) const {
   const std::uint64_t lowest = statements_.driver().id_before(-1, 0) ? std::uint64_t{1} << 63U : 0;
   query.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));
   return query.add_id(until == kNoEnd ? static_cast<std::int64_t>(lowest - 1) : until);

@@ -25,7 +25,7 @@ struct Candidate {
   std::optional<std::string> topic{};
   std::string event_type{};
   std::string routing_key{};
-  bool ours{true};  ///< The event is in the claim's partitions.
+  bool is_in_own_partitions{true};  ///< The event is in the claim's partitions.
 };
 using Candidates = std::vector<Candidate>;
 
@@ -41,40 +41,43 @@ class CandidateReader {
   static constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
   /// `seed_index` says that the claim index, idx_status_retry_time, has retry_count as its third column.
-  CandidateReader(Statements& statements, bool seed_index) : statements_(statements), seed_index_(seed_index) {}
+  CandidateReader(Statements& statements, bool seed_index)
+      : statements_(statements), index_has_retry_count_(seed_index) {}
 
   /// Starts a claim. Queries whose answer `front` already has are skipped, so it must have been read for this claim.
-  void begin_claim(IndexFront front, Partitions partitions);
-  [[nodiscard]] const IndexFront& front() const noexcept { return front_; }
+  void begin_claim(ClaimIndexFront front, Partitions partitions);
+  [[nodiscard]] const ClaimIndexFront& front() const noexcept { return index_front_; }
 
   /// Reads due retries or scheduled events. With `in_order`, a later call can go on behind `time` and `id`.
-  [[nodiscard]] Candidates timed(IndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
-                                 std::size_t most);
+  [[nodiscard]] Candidates read_due_timed(ClaimIndexFront::Kind kind, Timestamp time, std::int64_t id, bool in_order,
+                                          std::size_t most);
   /// Reads up to `most` new events whose ids are greater than `after` and at most `until`.
   [[nodiscard]] Candidates fresh(std::int64_t after, std::int64_t until, std::size_t most);
   /// Reads only the ids of new events in the claim's partitions, but no released ones. Some may be marked as deleted.
-  [[nodiscard]] Candidates fresh_ids(std::int64_t after, std::size_t most);
+  [[nodiscard]] Candidates read_new_event_ids(std::int64_t after, std::size_t most);
   /// Reads those of the aggregate's first `most` pending events that are due.
-  [[nodiscard]] Candidates run_of(const Candidate::AggregateKey& aggregate, std::int64_t until, std::size_t most);
+  [[nodiscard]] Candidates read_due_of_aggregate(const Candidate::AggregateKey& aggregate, std::int64_t until,
+                                                 std::size_t most);
 
   /// Prepares to read released events, and returns whether there are any. These are pending events whose retry_count is
   /// not 0, because they were tried and then released or reset by hand. An index with retry_count sorts them by that
   /// count before their ids, so each count forms a run that needs a query of its own.
-  bool find_released();
+  bool find_released_events();
   /// Merges the released events of the same range into `fresh`, and returns the first `most` by id.
-  [[nodiscard]] Candidates with_released(Candidates fresh, std::int64_t after, std::int64_t until, std::size_t most);
+  [[nodiscard]] Candidates merge_released_events(Candidates fresh, std::int64_t after, std::int64_t until,
+                                                 std::size_t most);
 
  private:
   [[nodiscard]] Candidates read(Statement& scan) const;
-  [[nodiscard]] Candidates first_by_id(Candidates candidates, std::size_t most) const;
+  [[nodiscard]] Candidates keep_lowest_ids(Candidates candidates, std::size_t most) const;
   [[nodiscard]] Statement& new_events_query(std::string_view columns, std::string_view kept);
-  Statement& add_range(Statement& query, std::int64_t after, std::int64_t until) const;
+  Statement& bind_id_range(Statement& query, std::int64_t after, std::int64_t until) const;
 
   Statements& statements_;
-  bool seed_index_;
-  IndexFront front_;
+  bool index_has_retry_count_;
+  ClaimIndexFront index_front_;
   Partitions partitions_;
-  std::vector<std::int64_t> released_retry_counts_;  ///< The retry_count of each run of released events.
+  std::vector<std::int64_t> retry_counts_of_released_;  ///< The retry_count of each run of released events.
 };
 
 }  // namespace waybill::remote

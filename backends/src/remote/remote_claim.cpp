@@ -14,17 +14,18 @@
 namespace waybill::remote {
 namespace {
 
-constexpr int kTimeColumn = 27;  // The column after kEventColumns has the server's time.
-constexpr std::size_t kSmallestPage = 50;
+constexpr int kServerTimeColumnIndex = 27;  // The column after kEventColumns has the server's time.
+constexpr std::size_t kMinCandidatesPerPage = 50;
 /// Claims from this size on take short cuts; smaller ones gain nothing by them.
-constexpr std::size_t kLargeClaim = 32;
+constexpr std::size_t kMinClaimSizeForShortcut = 32;
 constexpr Pacing kFullScanPacing{20, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
-constexpr std::int32_t kIntEnd = std::numeric_limits<std::int32_t>::max();
+constexpr std::int32_t kInt32Max = std::numeric_limits<std::int32_t>::max();
 
 /// Returns how many candidates to read next. With ordering each candidate costs a look-up in its aggregate, so the
 /// first page is only as large as needed. Later pages grow, so that skipping many rows takes few round trips.
-std::size_t page_size(std::size_t last, std::size_t most, std::size_t passed) {
-  return std::min(last == 0 ? std::max(most, kSmallestPage) : 4 * last, backends::NewEventCursor::kQuantum - passed);
+std::size_t next_candidate_page_size(std::size_t last, std::size_t most, std::size_t passed) {
+  return std::min(last == 0 ? std::max(most, kMinCandidatesPerPage) : 4 * last,
+                  backends::NewEventCursor::kQuantum - passed);
 }
 
 }  // namespace
@@ -33,47 +34,47 @@ ClaimScanner::ClaimScanner(Connection& connection, backends::Table& table, bool 
     : connection_(connection),
       table_(table),
       statements_(table.rows()),
-      reader_(statements_, seed_index),
+      candidate_reader_(statements_, seed_index),
       full_scan_pacer_(kFullScanPacing, stopwatch_of(connection.clock())) {}
 
 void ClaimScanner::start_over() noexcept {
   ClaimPasses::start_over();
-  newest_taken_ = 0;
+  highest_claimed_new_id_ = 0;
   full_scan_pacer_.make_due();
 }
 
-ClaimResult ClaimScanner::claim(const ClaimRequest& request, IndexFront front) {
-  reader_.begin_claim(std::move(front), request.partitions);
-  order_.begin_claim(request.dead_head);
-  followed_.clear();
-  hinted_.clear();
+ClaimResult ClaimScanner::claim(const ClaimRequest& request, ClaimIndexFront front) {
+  candidate_reader_.begin_claim(std::move(front), request.partitions);
+  order_check_.begin_claim(request.dead_head);
+  exhausted_aggregates_.clear();
+  aggregate_by_hint_id_.clear();
   return run_passes(request, connection_.now());
 }
 
 bool ClaimScanner::begin_passes() {
   full_scan_pacer_.begin();
-  scans_from_start_ =
-      request_->limit < kLargeClaim || full_scan_pacer_.is_due() || reader_.front().has_all(Kind::fresh);
+  scans_from_start_ = request_->limit < kMinClaimSizeForShortcut || full_scan_pacer_.is_due() ||
+                      candidate_reader_.front().has_all(Kind::fresh);
   if (!takes_new_) constrained_ = scans_from_start_ = true;
   new_candidates_ = constrained_ ? Candidates{} : read_new_candidates();
   if (!request_->partitions.all() && new_candidates_.size() < request_->limit) constrained_ = true;
-  return constrained_ || scans_from_start_ || !timed_empty_;
+  return constrained_ || scans_from_start_ || !last_timed_pass_was_empty_;
 }
 
 bool ClaimScanner::take_new() {
-  timed_empty_ = result_.events.empty();
+  last_timed_pass_was_empty_ = result_.events.empty();
   if (constrained_) {
-    take_in_order();
+    claim_new_through_cursor();
     return true;
   }
-  lend(new_candidates_.size());  // New events are locked last, in one order by all relays.
-  return take_new_candidates(new_candidates_) == 0;
+  fill_unused_share(new_candidates_.size());  // New events are locked last, in one order by all relays.
+  return claim_new_candidates(new_candidates_) == 0;
 }
 
 void ClaimScanner::take_listed(std::span<const std::int64_t> ids) {
   backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
     std::vector<Event> locked =
-        read_locked(statements_.named_list("lock_rows", part.size()).add_list(part).add(part.size()));
+        read_locked_events(statements_.named_list("lock_rows", part.size()).add_list(part).add(part.size()));
     std::erase_if(locked, [this](const Event& event) { return !takes_listed(*request_, event); });
     take(std::move(locked));
   });
@@ -84,17 +85,18 @@ void ClaimScanner::end_passes() {
     result_.more = true;
     full_scan_pacer_.make_due();
   }
-  const bool none_waits = reader_.front().lacks(Kind::scheduled_later) && reader_.front().lacks(Kind::retry_later);
+  const bool none_waits = candidate_reader_.front().is_known_empty(Kind::scheduled_later) &&
+                          candidate_reader_.front().is_known_empty(Kind::retry_later);
   if (left() > 0 && !result_.more && !none_waits) result_.next_due = first_time(statements_.named("next_due"));
   if (scans_from_start_) full_scan_pacer_.end();
   std::sort(result_.events.begin(), result_.events.end(),
             [this](const Event& a, const Event& b) { return id_before_(a.id, b.id); });
   if (!request_->partitions.all())
     for (const Event& event : result_.events)
-      if (!event.next_retry_time) newest_taken_ = std::max(newest_taken_, event.id, id_before_);
+      if (!event.next_retry_time) highest_claimed_new_id_ = std::max(highest_claimed_new_id_, event.id, id_before_);
 }
 
-std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
+std::vector<Event> ClaimScanner::read_locked_events(Statement& scan) {
   std::vector<Event> events;
   std::size_t count = 0;
   std::uint64_t bytes = 0;
@@ -104,9 +106,9 @@ std::vector<Event> ClaimScanner::read_locked(Statement& scan) {
     if (budget_.pass().spent()) continue;  // Its lock ends with the transaction.
     budget_.take(event);
     events.push_back(std::move(event));
-    now_ = rows->time(kTimeColumn);
+    now_ = rows->time(kServerTimeColumnIndex);
   }
-  if (count != 0) event_bytes_ = static_cast<std::size_t>(bytes / count);
+  if (count != 0) average_event_bytes_ = static_cast<std::size_t>(bytes / count);
   return events;
 }
 
@@ -120,9 +122,9 @@ void ClaimScanner::take(std::vector<Event> events) {
   if (rows.run() != events.size())
     throw StorageError(ErrorCode::corrupt, "claim: an index and its table disagree; check and repair the table");
   for (Event& event : events) {
-    event.version %= kIntEnd;  // The UPDATE wraps the version in the same way.
-    event.retry_count = std::min(event.retry_count, kIntEnd - 1);
-    if (request_->ordering == Ordering::aggregate) order_.note_taken(event);
+    event.version %= kInt32Max;  // The UPDATE wraps the version in the same way.
+    event.retry_count = std::min(event.retry_count, kInt32Max - 1);
+    if (request_->ordering == Ordering::aggregate) order_check_.record_claimed(event);
   }
   add_claimed(std::move(events));
 }
@@ -131,9 +133,10 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
   const Kind kind = source == Source::retries ? Kind::retry : Kind::scheduled;
   TimedWalk walk{from};
   for (std::size_t page = 0; most > 0 && walk.passed < kQuantum && !walk.at_end;) {
-    page = page_size(page, most, walk.passed);
-    const Candidates candidates = reader_.timed(kind, walk.last.time, walk.last.id, constrained_, page);
-    const CandidateCounts counts = take_candidates(candidates, most, walk.passed);
+    page = next_candidate_page_size(page, most, walk.passed);
+    const Candidates candidates =
+        candidate_reader_.read_due_timed(kind, walk.last.time, walk.last.id, constrained_, page);
+    const CandidateCounts counts = claim_candidates(candidates, most, walk.passed);
     if (budget_.pass().spent()) break;
     most -= counts.taken;
     walk.passed += constrained_ ? counts.passed : counts.seen - counts.taken;  // Rows that others hold count too.
@@ -146,44 +149,45 @@ ClaimScanner::TimedWalk ClaimScanner::walk_timed(Source source, Place from, std:
 
 /// Claims new events through the cursor, which skips blocked ones. Released events are included in each scan from the
 /// start, and whenever the other events do not fill the claim.
-void ClaimScanner::take_in_order() {
+void ClaimScanner::claim_new_through_cursor() {
   if (left() == 0) return;
-  if (scans_from_start_) reader_.find_released();
+  if (scans_from_start_) candidate_reader_.find_released_events();
   if (cursor_.take(*this, now_, left())) result_.more = true;
   if (scans_from_start_ || left() == 0) return;
   scans_from_start_ = true;
-  if (reader_.find_released() && cursor_.take(*this, now_, left())) result_.more = true;
+  if (candidate_reader_.find_released_events() && cursor_.take(*this, now_, left())) result_.more = true;
 }
 
 /// Returns the new events after the last one that was taken, or from the start of the index if those are too few.
 Candidates ClaimScanner::read_new_candidates() {
-  const std::size_t most = request_->limit + extra_candidates_;
+  const std::size_t most = request_->limit + extra_candidates_to_read_;
   if (!scans_from_start_) {
-    Candidates behind = reader_.fresh_ids(newest_taken_, most);
+    Candidates behind = candidate_reader_.read_new_event_ids(highest_claimed_new_id_, most);
     if (behind.size() >= request_->limit) return behind;
     scans_from_start_ = true;
   }
-  reader_.find_released();
-  Candidates fresh = reader_.with_released(reader_.fresh_ids(0, most), 0, kNoEnd, most);
-  std::erase_if(fresh, [](const Candidate& one) { return !one.ours; });
+  candidate_reader_.find_released_events();
+  Candidates fresh =
+      candidate_reader_.merge_released_events(candidate_reader_.read_new_event_ids(0, most), 0, kNoEnd, most);
+  std::erase_if(fresh, [](const Candidate& one) { return !one.is_in_own_partitions; });
   return fresh;
 }
 
-std::size_t ClaimScanner::take_new_candidates(const Candidates& fresh) {
+std::size_t ClaimScanner::claim_new_candidates(const Candidates& fresh) {
   budget_.begin_new();
   const std::size_t before = result_.events.size();
-  const std::size_t wanted = fitting(left());
+  const std::size_t wanted = count_fitting_byte_budget(left());
   if (wanted == 0 || fresh.empty()) return 0;
   std::vector<const Candidate*> chosen;
   for (const Candidate& one : fresh) chosen.push_back(&one);
-  const std::size_t taken = lock_and_take(chosen, wanted);
+  const std::size_t taken = lock_and_claim(chosen, wanted);
   const std::int64_t last = taken < wanted && left() > 0 ? fresh.back().id : result_.events.back().id;
   const auto seen = std::upper_bound(fresh.begin(), fresh.end(), last,
                                      [&](std::int64_t id, const Candidate& one) { return id_before_(id, one.id); });
-  extra_candidates_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
-  newest_taken_ = std::max(newest_taken_, last, id_before_);
+  extra_candidates_to_read_ = std::min(static_cast<std::size_t>(seen - fresh.begin()) - taken, kQuantum);
+  highest_claimed_new_id_ = std::max(highest_claimed_new_id_, last, id_before_);
   if (left() > 0 && (fresh.size() >= request_->limit || seen != fresh.end()))
-    newest_taken_ = std::max(newest_taken_, walk(last, kNoEnd, left()).last_id, id_before_);
+    highest_claimed_new_id_ = std::max(highest_claimed_new_id_, walk(last, kNoEnd, left()).last_id, id_before_);
   return result_.events.size() - before;
 }
 
@@ -191,9 +195,9 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
   Walk walk;
   walk.last_id = after;
   for (std::size_t page = 0; walk.taken < most && walk.walked < kQuantum && !walk.at_end;) {
-    page = page_size(page, most, walk.walked);
-    const Candidates candidates = reader_.fresh(walk.last_id, until, page);
-    const CandidateCounts counts = take_candidates(candidates, most - walk.taken, walk.walked);
+    page = next_candidate_page_size(page, most, walk.walked);
+    const Candidates candidates = candidate_reader_.fresh(walk.last_id, until, page);
+    const CandidateCounts counts = claim_candidates(candidates, most - walk.taken, walk.walked);
     if (budget_.pass().spent()) {  // Some chosen rows may be left. The next walk sees them again.
       walk.taken = most;
       break;
@@ -209,61 +213,64 @@ ClaimScanner::Walk ClaimScanner::walk(std::int64_t after, std::int64_t until, st
 // A hint is the id of a settled event, whose aggregate may now move on. Each aggregate is queried at most once in a
 // claim unless it fills the room, because that query is slow while an old snapshot is open.
 std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) {
-  const std::optional<Candidate::AggregateKey>& aggregate = aggregate_of_last(hints);
-  if (!aggregate || followed_.contains(*aggregate)) return 0;
-  const std::size_t fit = fitting(most);
-  Candidates run = reader_.run_of(*aggregate, until, most);
+  const std::optional<Candidate::AggregateKey>& aggregate = aggregate_of_last_hint(hints);
+  if (!aggregate || exhausted_aggregates_.contains(*aggregate)) return 0;
+  const std::size_t fit = count_fitting_byte_budget(most);
+  Candidates run = candidate_reader_.read_due_of_aggregate(*aggregate, until, most);
   if (!takes_new_)
     run.erase(std::find_if(run.begin(), run.end(), [](const Candidate& one) { return !one.due; }), run.end());
-  const std::size_t taken = take_candidates(run, most, 0).taken;
+  const std::size_t taken = claim_candidates(run, most, 0).taken;
   if (budget_.pass().spent() || taken == fit) return most;
-  followed_.insert(*aggregate);
+  exhausted_aggregates_.insert(*aggregate);
   return taken;
 }
 
 // One statement serves the hints of about a batch.
-const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last(std::span<const std::int64_t> hints) {
-  if (!hinted_.contains(hints.back())) {
-    const auto ids =
-        hints.last(std::min(hints.size(), std::clamp(request_->limit, kSmallestPage, backends::kMostPlaces)));
-    for (const std::int64_t id : ids) hinted_.try_emplace(id);
+const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last_hint(
+    std::span<const std::int64_t> hints) {
+  if (!aggregate_by_hint_id_.contains(hints.back())) {
+    const auto ids = hints.last(
+        std::min(hints.size(), std::clamp(request_->limit, kMinCandidatesPerPage, backends::kMaxListPlaceholders)));
+    for (const std::int64_t id : ids) aggregate_by_hint_id_.try_emplace(id);
     for (const Query row(statements_.named_list("aggregates_of", ids.size()).add_list(ids)); row->next();)
-      hinted_[row->integer(0)].emplace(row->text(1), row->text(2));
+      aggregate_by_hint_id_[row->integer(0)].emplace(row->text(1), row->text(2));
   }
-  return hinted_.at(hints.back());
+  return aggregate_by_hint_id_.at(hints.back());
 }
 
-ClaimScanner::CandidateCounts ClaimScanner::take_candidates(const Candidates& candidates, std::size_t most,
-                                                            std::size_t passed) {
-  most = fitting(most);
-  if (request_->ordering == Ordering::aggregate) order_.read_prefixes(candidates);
+ClaimScanner::CandidateCounts ClaimScanner::claim_candidates(const Candidates& candidates, std::size_t most,
+                                                             std::size_t passed) {
+  most = count_fitting_byte_budget(most);
+  if (request_->ordering == Ordering::aggregate) order_check_.read_unfinished_prefixes(candidates);
   std::vector<const Candidate*> chosen;
   CandidateCounts counts;
   while (counts.seen < candidates.size() && chosen.size() < most && passed + counts.passed < kQuantum) {
     const Candidate& one = candidates[counts.seen++];
-    const bool open = one.ours && !is_passed(one.id) && accepts(request_->routes, one.publish_channel, one.topic) &&
+    const bool open = one.is_in_own_partitions && !is_passed(one.id) &&
+                      accepts(request_->routes, one.publish_channel, one.topic) &&
                       quota_.allows(one.publish_channel, one.topic, one.event_type, one.routing_key);
-    if (request_->ordering == Ordering::none ? open : order_.may_claim(one, open)) {
+    if (request_->ordering == Ordering::none ? open : order_check_.may_claim(one, open)) {
       chosen.push_back(&one);
       quota_.take();
     } else {
       ++counts.passed;
     }
   }
-  counts.taken = lock_and_take(chosen, chosen.size());
+  counts.taken = lock_and_claim(chosen, chosen.size());
   return counts;
 }
 
-std::size_t ClaimScanner::lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most) {
+std::size_t ClaimScanner::lock_and_claim(const std::vector<const Candidate*>& chosen, std::size_t most) {
   std::vector<std::int64_t> ids;
   ids.reserve(chosen.size());
   for (const Candidate* one : chosen) ids.push_back(one->id);
   // lock_rows skips what is locked in the delivery table only, and the claim would wait at the user's row.
-  if (table_.shows_claims())
+  if (table_.writes_back_claims())
     std::erase_if(ids, [others = table_.try_lock_rows(ids)](std::int64_t id) { return others.contains(id); });
   if (ids.empty()) return 0;
-  std::vector<Event> locked = read_locked(statements_.named_list("lock_rows", ids.size()).add_list(ids).add(most));
-  if (request_->ordering == Ordering::aggregate) order_.drop_followers(chosen, locked);
+  std::vector<Event> locked =
+      read_locked_events(statements_.named_list("lock_rows", ids.size()).add_list(ids).add(most));
+  if (request_->ordering == Ordering::aggregate) order_check_.drop_events_after_gaps(chosen, locked);
   const std::size_t count = locked.size();
   take(std::move(locked));
   return count;

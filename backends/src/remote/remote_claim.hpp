@@ -20,8 +20,8 @@ namespace waybill::remote {
 
 /// Finds, locks and claims the events of one relay. Thread-confined; claim() runs within a transaction.
 ///
-/// CandidateReader reads candidates without locks, the routes and OrderCheck choose among them, and only the chosen
-/// rows are locked, by their primary key.
+/// CandidateReader reads candidates without locks, the routes and AggregateOrderCheck choose among them, and only the
+/// chosen rows are locked, by their primary key.
 ///
 /// MariaDB implements SKIP LOCKED as a wait that is given up at once, and looks for deadlocks meanwhile, so two relays
 /// that lock in different orders may get a deadlock error. Therefore nothing is locked through the claim index, and all
@@ -39,12 +39,12 @@ class ClaimScanner final : public backends::ClaimPasses {
   ClaimScanner(Connection& connection, backends::Table& table, bool seed_index);
 
   /// Claims events. Queries whose answer `front` already has are skipped, so it must have been read for this claim.
-  [[nodiscard]] ClaimResult claim(const ClaimRequest& request, IndexFront front);
+  [[nodiscard]] ClaimResult claim(const ClaimRequest& request, ClaimIndexFront front);
   void start_over() noexcept override;
 
  private:
-  using Kind = IndexFront::Kind;
-  /// What take_candidates() did with a list of candidates.
+  using Kind = ClaimIndexFront::Kind;
+  /// What claim_candidates() did with a list of candidates.
   struct CandidateCounts {
     std::size_t seen{0};
     std::size_t passed{0};  ///< Those that were skipped because they are blocked.
@@ -56,37 +56,40 @@ class ClaimScanner final : public backends::ClaimPasses {
   bool take_new() override;
   void take_listed(std::span<const std::int64_t> ids) override;
   void end_passes() override;
-  void take_in_order();
+  void claim_new_through_cursor();
   [[nodiscard]] Candidates read_new_candidates();
-  std::size_t take_new_candidates(const Candidates& fresh);
+  std::size_t claim_new_candidates(const Candidates& fresh);
   Walk walk(std::int64_t after, std::int64_t until, std::size_t most) override;
   std::size_t follow(std::span<const std::int64_t> hints, std::int64_t until, std::size_t most) override;
   /// Returns the aggregate of the last of these events, or nothing if its row is gone.
-  [[nodiscard]] const std::optional<Candidate::AggregateKey>& aggregate_of_last(std::span<const std::int64_t> hints);
+  [[nodiscard]] const std::optional<Candidate::AggregateKey>& aggregate_of_last_hint(
+      std::span<const std::int64_t> hints);
 
-  [[nodiscard]] std::vector<Event> read_locked(Statement& scan);
+  [[nodiscard]] std::vector<Event> read_locked_events(Statement& scan);
   /// Claims up to `most` candidates in order. Stops when kQuantum were skipped, counting the `passed` of earlier calls.
-  CandidateCounts take_candidates(const Candidates& candidates, std::size_t most, std::size_t passed);
+  CandidateCounts claim_candidates(const Candidates& candidates, std::size_t most, std::size_t passed);
   /// Locks and claims up to `most` of the chosen events that no other transaction holds, and returns their number.
-  std::size_t lock_and_take(const std::vector<const Candidate*>& chosen, std::size_t most);
+  std::size_t lock_and_claim(const std::vector<const Candidate*>& chosen, std::size_t most);
   void take(std::vector<Event> events);
 
   Connection& connection_;
   backends::Table& table_;
   Statements& statements_;
-  CandidateReader reader_;
-  OrderCheck order_{statements_};
+  CandidateReader candidate_reader_;
+  AggregateOrderCheck order_check_{statements_};
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   // These describe the running claim.
-  Candidates new_candidates_;                   ///< The new events to take, if none has to be skipped.
-  std::set<Candidate::AggregateKey> followed_;  ///< Aggregates in which a hint can find nothing more.
-  bool scans_from_start_{true};                 ///< The claim scans from the start of the index.
-  std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>> hinted_;  ///< The aggregates of hints.
+  Candidates new_candidates_;                               ///< The new events to take, if none has to be skipped.
+  std::set<Candidate::AggregateKey> exhausted_aggregates_;  ///< Aggregates in which a hint can find nothing more.
+  bool scans_from_start_{true};                             ///< The claim scans from the start of the index.
+  std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>>
+      aggregate_by_hint_id_;  ///< The aggregates of hints.
   // These are kept between claims.
-  std::int64_t newest_taken_{0};
-  std::size_t extra_candidates_{0};  ///< How many new events others had locked last time. That many more are read.
-  Pacer full_scan_pacer_;            ///< Says when the next scan from the start of the index is due.
-  bool timed_empty_{false};
+  std::int64_t highest_claimed_new_id_{0};
+  std::size_t extra_candidates_to_read_{
+      0};                  ///< How many new events others had locked last time. That many more are read.
+  Pacer full_scan_pacer_;  ///< Says when the next scan from the start of the index is due.
+  bool last_timed_pass_was_empty_{false};
 };
 
 }  // namespace waybill::remote

@@ -12,11 +12,11 @@ namespace waybill::remote {
 namespace {
 
 /// One scan of the events in progress remembers up to this many expired leases for the following checks.
-constexpr std::size_t kMaxRemembered = 50'000;
+constexpr std::size_t kMaxCachedExpiredLeases = 50'000;
 /// Fewer remembered leases are not worth keeping: a new scan is then cheap, and has the current order.
-constexpr std::size_t kMinRemembered = 500;
+constexpr std::size_t kMinCachedExpiredLeases = 500;
 /// The time that a lease's holder gets to renew or settle it after its row is unlocked. Relays try twice a second.
-constexpr std::chrono::seconds kGraceAfterLock{2};
+constexpr std::chrono::seconds kGracePeriodAfterUnlock{2};
 
 /// Finds expired leases on a server. No index covers the end of a lease, so a search reads all events in progress. When
 /// many leases have expired, the result of one search is therefore kept and handed out over several calls.
@@ -26,7 +26,7 @@ class ServerWaitRows final : public backends::StoredWaits {
 
   Timestamp now() override {
     return store_.guarded("now", [&] {
-      store_.connection().forget_time();
+      store_.connection().invalidate_server_time();
       return store_.connection().now();
     });
   }
@@ -35,7 +35,7 @@ class ServerWaitRows final : public backends::StoredWaits {
   bool trusts_change_time(const backends::StoredWait& row, Timestamp now) override {
     if (!may_be_local_time(row.wait, now)) return true;
     return store_.read("attempts", [&] {
-      if (!store_.table().traits().other_writers) return true;
+      if (!store_.table().traits().has_external_writers) return true;
       const std::vector<Attempt> attempts = attempts_of(store_.table(), row.place.id);
       return !attempts.empty() && row.wait.changed <= attempts.back().time;
     });
@@ -45,29 +45,32 @@ class ServerWaitRows final : public backends::StoredWaits {
 
   std::vector<ExpiredLease> list_expired_leases(std::size_t limit) override {
     std::vector<ExpiredLease> leases;
-    if (remembered_ids_.size() >= kMinRemembered) leases = first_remembered_leases(limit);
+    if (cached_expired_ids_.size() >= kMinCachedExpiredLeases) leases = first_cached_expired_leases(limit);
     if (leases.size() == limit) return leases;
-    const std::vector<std::int64_t> ids = store_.guarded(
-        "expired", [&] { return integers(store_.rows().named("expired").add(std::max(limit, kMaxRemembered))); });
-    remembered_ids_.assign(ids.begin(), ids.end());
-    if (!grace_periods_.empty()) {
+    const std::vector<std::int64_t> ids = store_.guarded("expired", [&] {
+      return integers(store_.rows().named("expired").add(std::max(limit, kMaxCachedExpiredLeases)));
+    });
+    cached_expired_ids_.assign(ids.begin(), ids.end());
+    if (!grace_start_by_event_id_.empty()) {
       const std::set<std::int64_t> over(ids.begin(), ids.end());
-      std::erase_if(grace_periods_, [&](const auto& one) { return !over.contains(one.first); });
+      std::erase_if(grace_start_by_event_id_, [&](const auto& one) { return !over.contains(one.first); });
     }
-    return first_remembered_leases(limit);
+    return first_cached_expired_leases(limit);
   }
 
  private:
   /// Returns the first remembered leases that can be recovered, and keeps them. The next scan finds the skipped ones.
-  std::vector<ExpiredLease> first_remembered_leases(std::size_t limit) {
+  std::vector<ExpiredLease> first_cached_expired_leases(std::size_t limit) {
     std::vector<ExpiredLease> leases;
-    while (leases.size() < limit && !remembered_ids_.empty()) {
-      const std::size_t count = std::min({remembered_ids_.size(), limit - leases.size(), backends::kMostPlaces});
-      const auto end = remembered_ids_.begin() + static_cast<std::ptrdiff_t>(count);
-      for (ExpiredLease& lease : recoverable_leases({remembered_ids_.begin(), end})) leases.push_back(std::move(lease));
-      remembered_ids_.erase(remembered_ids_.begin(), end);
+    while (leases.size() < limit && !cached_expired_ids_.empty()) {
+      const std::size_t count =
+          std::min({cached_expired_ids_.size(), limit - leases.size(), backends::kMaxListPlaceholders});
+      const auto end = cached_expired_ids_.begin() + static_cast<std::ptrdiff_t>(count);
+      for (ExpiredLease& lease : recoverable_leases({cached_expired_ids_.begin(), end}))
+        leases.push_back(std::move(lease));
+      cached_expired_ids_.erase(cached_expired_ids_.begin(), end);
     }
-    for (auto lease = leases.rbegin(); lease != leases.rend(); ++lease) remembered_ids_.push_front(lease->token.id);
+    for (auto lease = leases.rbegin(); lease != leases.rend(); ++lease) cached_expired_ids_.push_front(lease->token.id);
     return leases;
   }
 
@@ -90,13 +93,13 @@ class ServerWaitRows final : public backends::StoredWaits {
   // that succeeded.
   bool is_in_grace_period(std::int64_t id, bool is_locked, Timestamp time) {
     if (is_locked) {
-      grace_periods_[id].reset();
+      grace_start_by_event_id_[id].reset();
       return true;
     }
-    const auto found = grace_periods_.find(id);
-    if (found == grace_periods_.end()) return false;
+    const auto found = grace_start_by_event_id_.find(id);
+    if (found == grace_start_by_event_id_.end()) return false;
     if (!found->second) found->second = time;
-    return std::chrono::abs(time - *found->second) < kGraceAfterLock;
+    return std::chrono::abs(time - *found->second) < kGracePeriodAfterUnlock;
   }
 
   Statement& statement(std::string_view text, Status status) override {
@@ -109,14 +112,14 @@ class ServerWaitRows final : public backends::StoredWaits {
                               {"by_tries", seeds ? "retry_count DESC," : ""}});
   }
 
-  Statement& add_place(Statement& query, const backends::WaitIndexPosition& below) override {
+  Statement& bind_resume_position(Statement& query, const backends::WaitIndexPosition& below) override {
     return query.add(below.end, below.end, below.tries, below.end, below.tries).add_id(below.id);
   }
 
   Store& store_;
-  std::deque<std::int64_t> remembered_ids_;  ///< The leases that the last scan found expired, the oldest first.
+  std::deque<std::int64_t> cached_expired_ids_;  ///< The leases that the last scan found expired, the oldest first.
   /// Expired leases whose rows were seen locked, and when they were first seen free again.
-  std::map<std::int64_t, std::optional<Timestamp>> grace_periods_;
+  std::map<std::int64_t, std::optional<Timestamp>> grace_start_by_event_id_;
 };
 
 }  // namespace

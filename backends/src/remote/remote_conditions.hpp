@@ -42,13 +42,13 @@ class Conditions {
   void hide_from_planner() { sql_ = "COALESCE(" + sql_ + ", FALSE)"; }
   [[nodiscard]] const std::string& sql() const { return sql_; }
   Statement& bind(Statement& statement) const {
-    for (const Value& value : values_) std::visit([&](const auto& one) { add_to(statement, one); }, value);
+    for (const Value& value : values_) std::visit([&](const auto& one) { bind_value(statement, one); }, value);
     return statement;
   }
 
  private:
-  static void add_to(Statement& statement, std::uint64_t id) { statement.add_id(static_cast<std::int64_t>(id)); }
-  static void add_to(Statement& statement, const auto& value) { statement.add(value); }
+  static void bind_value(Statement& statement, std::uint64_t id) { statement.add_id(static_cast<std::int64_t>(id)); }
+  static void bind_value(Statement& statement, const auto& value) { statement.add(value); }
 
   std::string sql_;
   std::vector<Value> values_;

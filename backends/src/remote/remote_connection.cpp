@@ -36,7 +36,7 @@ Transaction::Transaction(Connection& connection) : connection_(connection) {
 }
 
 Transaction::~Transaction() {
-  if (!open_) return;
+  if (!needs_rollback_) return;
   try {
     connection_.roll_back();
   } catch (const StorageError&) {
@@ -48,19 +48,19 @@ void Transaction::commit() {
   if (connection_.exempts_administrators()) connection_.require_writable();
   try {
     connection_.commit();
-    open_ = false;
+    needs_rollback_ = false;
   } catch (const ServerError& error) {
     // A refusal that names its reason, such as a server that is read-only by now, means that nothing was written.
-    open_ = !error.traits().leaves_outcome_open;
-    if (open_) throw;
-    throw LostCommit(error);
+    needs_rollback_ = !error.traits().leaves_outcome_open;
+    if (needs_rollback_) throw;
+    throw CommitOutcomeUnknown(error);
   }
 }
 
-void Transaction::commit_or_fail() {
+void Transaction::commit_or_throw_storage_error() {
   try {
     commit();
-  } catch (const LostCommit& lost) {
+  } catch (const CommitOutcomeUnknown& lost) {
     throw StorageError(lost.error);
   }
 }

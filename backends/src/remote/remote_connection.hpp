@@ -30,7 +30,7 @@ class ServerError : public StorageError {
     bool duplicate{false};    ///< A unique key has refused a row.
     bool refuses_row{false};  ///< A key, a constraint, a trigger or a column's type has refused a row.
     bool lacks_right{false};
-    bool lacks_object{false};  ///< The server does not know an object that is no table, such as a publication.
+    bool is_object_missing{false};  ///< The server does not know an object that is no table, such as a publication.
     SchemaFault schema_fault{SchemaFault::other};
   };
 
@@ -43,8 +43,8 @@ class ServerError : public StorageError {
 };
 
 /// Thrown when a COMMIT was sent and no answer came, so that the transaction may or may not have taken effect.
-struct LostCommit {
-  explicit LostCommit(const ServerError& cause)
+struct CommitOutcomeUnknown {
+  explicit CommitOutcomeUnknown(const ServerError& cause)
       : error(ErrorCode::outcome_unknown, std::string("whether it was committed is not known: ") + cause.what()) {}
   StorageError error;
 };
@@ -70,7 +70,7 @@ template <class Options>
 class Connection {
  public:
   /// Says how a store that waits for work is to sleep.
-  struct Listening {
+  struct NotificationSource {
     int socket{-1};  ///< The socket becomes readable when the server announces a commit, or is -1.
     std::optional<Duration> longest_sleep{};
   };
@@ -98,7 +98,7 @@ class Connection {
   /// Returns the server's time, or that of the store's own clock. It asks the server at most once a second.
   [[nodiscard]] Timestamp now();
   /// The next now() asks the server, whose clock may have been set.
-  void forget_time() noexcept { server_time_measured_at_ = {}; }
+  void invalidate_server_time() noexcept { server_time_measured_at_ = {}; }
   /// With a clock of its own (tests), makes the time in statements that of the clock.
   virtual void follow_clock() {}
   /// Returns whether the server's list of sessions tells how long a commit has really waited.
@@ -125,7 +125,7 @@ class Connection {
   /// Asks the server to announce the commits of new events from now on, if it can.
   virtual void listen() {}
   /// Call it once before each sleep.
-  [[nodiscard]] virtual Listening listening() noexcept { return {}; }
+  [[nodiscard]] virtual NotificationSource notification_source() noexcept { return {}; }
 
   /// Implements Table::append() for biz_outbox_event.
   [[nodiscard]] virtual std::vector<AppendResult> append(backends::Batch& batch) = 0;
@@ -156,14 +156,14 @@ class Transaction {
   ~Transaction();
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
-  /// Throws LostCommit when the connection broke at it: the outcome is unknown.
+  /// Throws CommitOutcomeUnknown when the connection broke at it: the outcome is unknown.
   void commit();
   /// Throws StorageError `outcome_unknown` in that case, for a caller that does not look the outcome up.
-  void commit_or_fail();
+  void commit_or_throw_storage_error();
 
  private:
   Connection& connection_;
-  bool open_{true};
+  bool needs_rollback_{true};
 };
 
 }  // namespace waybill::remote

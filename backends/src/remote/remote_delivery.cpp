@@ -23,17 +23,17 @@ namespace {
 
 using backends::Batching;
 
-/// The bound of StateBetweenCalls::settled_apart. So many ids are leftovers of settlements that nobody retried, and are
-/// forgotten.
-constexpr std::size_t kMostApart = 100'000;
+/// The bound of StateBetweenCalls::ids_to_settle_separately. So many ids are leftovers of settlements that nobody
+/// retried, and are forgotten.
+constexpr std::size_t kMaxIdsToSettleSeparately = 100'000;
 
-/// Splits the tokens into runs with the same owner and version, of at most kMostPlaces each.
+/// Splits the tokens into runs with the same owner and version, of at most kMaxListPlaceholders each.
 std::vector<std::span<const Token>> split_by_owner_and_version(std::span<const Token> tokens) {
   std::vector<std::span<const Token>> parts;
   while (!tokens.empty()) {
     const Token& first = tokens.front();
     std::size_t count = 1;
-    while (count < tokens.size() && count < backends::kMostPlaces && tokens[count].owner == first.owner &&
+    while (count < tokens.size() && count < backends::kMaxListPlaceholders && tokens[count].owner == first.owner &&
            tokens[count].version == first.version)
       ++count;
     parts.push_back(tokens.first(count));
@@ -43,7 +43,7 @@ std::vector<std::span<const Token>> split_by_owner_and_version(std::span<const T
 }
 
 /// Locks the rows and returns the tokens that are still valid. Call it in a transaction.
-std::vector<Token> held(Store& store, std::span<const Token> tokens) {
+std::vector<Token> lock_valid_tokens(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : split_by_owner_and_version(tokens)) {
     Statement& query = store.rows().named_list("held_rows", part.size());
@@ -60,31 +60,31 @@ std::vector<Token> held(Store& store, std::span<const Token> tokens) {
 // events that arrive later count as a change. A relay waits only after a claim that was not full, so they are not read
 // otherwise.
 ClaimResult claim_and_save_tokens(Store& store, const ClaimRequest& request) {
-  Store::StateBetweenCalls& memory = store.memory();
-  memory.change_tokens.reset();
-  const std::int64_t table_token = memory.last_claim_was_exhaustive ? store.table().change_token() : 0;
+  Store::StateBetweenCalls& state_between_calls = store.state_between_calls();
+  state_between_calls.change_tokens.reset();
+  const std::int64_t table_token = state_between_calls.last_claim_was_exhaustive ? store.table().change_token() : 0;
   ClaimResult result = store.table().claim(request, [&] {
-    if (!memory.last_claim_was_exhaustive) return store.scanner().claim(request, {});
-    IndexFront front = store.watch().read_front();
-    memory.change_tokens = store.watch().tokens_at_claim(front, store.connection().now());
-    memory.change_tokens->table = table_token;
+    if (!state_between_calls.last_claim_was_exhaustive) return store.scanner().claim(request, {});
+    ClaimIndexFront front = store.new_work_detector().read_claim_index_front();
+    state_between_calls.change_tokens = store.new_work_detector().tokens_at_claim(front, store.connection().now());
+    state_between_calls.change_tokens->table = table_token;
     return store.scanner().claim(request, std::move(front));
   });
-  if (memory.change_tokens && !result.events.empty())
-    memory.change_tokens->due = 0;  // A released event must end the wait.
-  if (!result.events.empty()) memory.late_change_token = 0;
-  memory.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
+  if (state_between_calls.change_tokens && !result.events.empty())
+    state_between_calls.change_tokens->due = 0;  // A released event must end the wait.
+  if (!result.events.empty()) state_between_calls.late_change_token = 0;
+  state_between_calls.last_claim_was_exhaustive = result.events.size() < request.limit && !result.more;
   return result;
 }
 
-ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  store.scanner().set_rows_to_skip(store.passed_rows());
+ClaimResult claim_in_transaction(Store& store, const ClaimRequest& request) {
+  store.scanner().set_rows_to_skip(store.refused_row_state());
   // A restricted claim leaves some due events untaken. They must still end the next wait, so it saves no tokens.
   ClaimResult result = scope_of(request) == ClaimRestriction::Scope::all
                            ? claim_and_save_tokens(store, request)
                            : store.table().claim(request, [&] { return store.scanner().claim(request, {}); });
   backends::queue_unoffered_claimed_events(store.table(), result.events);
-  follow_server_time(store, result);
+  detect_server_clock_change(store, result);
   return result;
 }
 
@@ -101,7 +101,7 @@ ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
   for (const Event& event : intended.events) tokens.push_back(token_of(event));
   ClaimResult result;
   if (tokens.empty()) return result;
-  const std::vector<Token> ours = store.write("claim", [&] { return held(store, tokens); });
+  const std::vector<Token> ours = store.write("claim", [&] { return lock_valid_tokens(store, tokens); });
   for (const Event& event : intended.events)
     if (std::find(ours.begin(), ours.end(), token_of(event)) != ours.end()) result.events.push_back(event);
   return result;
@@ -116,7 +116,7 @@ bool has_duplicate_event_id(std::span<const Settlement> settlements) {
                      [&](const Settlement& one) { return !ids.insert(one.token.id).second; });
 }
 
-bool record_settlement_run(Statements& statements, backends::SettleRun run) {
+bool write_identical_settlements(Statements& statements, backends::SettlementPointers run) {
   const Settlement& what = *run.front();
   const std::string reason = clip_reason(what.reason);
   Statement& rows = statements.get_list(backends::settle_statement_sql(statements, what), run.size());
@@ -163,7 +163,7 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
       Statement& rows = store.rows().named_list("add_attempts", part.size());
       rows.add(store.table().traits().name, to_string(failure.command), failure.route);
       rows.add(failure.took.count(), reason).add_list(part).run();
-      store.memory().newest_attempt = rows.inserted_id();
+      store.state_between_calls().newest_attempt_id = rows.inserted_id();
     });
   }
 }
@@ -171,55 +171,56 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
 // Trimming has its own transaction, because within a settlement two relays could wait for each other here.
 void trim_attempts(Store& store) noexcept {
   // Trimming scans all attempts that stay, so it runs less often when more are kept.
-  if (store.memory().newest_attempt <
-      store.memory().trimmed_at + std::max<std::int64_t>(backends::kTrimEvery, store.settings().attempts / 16))
+  if (store.state_between_calls().newest_attempt_id <
+      store.state_between_calls().attempt_id_at_last_trim +
+          std::max<std::int64_t>(backends::kAttemptsBetweenTrims, store.settings().attempts / 16))
     return;
   try {
-    if (store.memory().newest_attempt > store.settings().attempts)
+    if (store.state_between_calls().newest_attempt_id > store.settings().attempts)
       store.write("trim", [&] {
         const auto last = first_integer(store.rows().named("last_attempt_to_go").add(store.settings().attempts));
         if (last) store.rows().named("trim_attempts").add_id(*last).run();
       });
-    store.memory().trimmed_at = store.memory().newest_attempt;
+    store.state_between_calls().attempt_id_at_last_trim = store.state_between_calls().newest_attempt_id;
   } catch (const std::exception&) {
     // The settlements are committed already, and the next call tries again.
   }
 }
 
 // Each statement is a round trip, so equal outcomes are brought together, unless two are for the same event.
-std::vector<SettleStatus> settle_each(Store& store, std::span<const Settlement> settlements, Batching rows) {
+std::vector<SettleStatus> write_settlements(Store& store, std::span<const Settlement> settlements, Batching rows) {
   std::vector<const Settlement*> order = backends::pointers_to_settlements(settlements);
   if (rows == Batching::together && !has_duplicate_event_id(settlements))
     std::stable_sort(order.begin(), order.end(), [](const Settlement* a, const Settlement* b) {
       return backends::statement_key(*a) < backends::statement_key(*b);
     });
   return backends::settle_in_runs(
-      settlements, order, rows, [](const Settlement&) { return backends::kMostPlaces; },
-      [&](backends::SettleRun run) { return record_settlement_run(store.rows(), run); });
+      settlements, order, rows, [](const Settlement&) { return backends::kMaxListPlaceholders; },
+      [&](backends::SettlementPointers run) { return write_identical_settlements(store.rows(), run); });
 }
 
 /// Locks the rows of the settlements with `skip_locked`, and returns the events that others have locked.
-std::set<std::int64_t> locked_among(Store& store, std::span<const Settlement> settlements) {
+std::set<std::int64_t> ids_locked_by_others(Store& store, std::span<const Settlement> settlements) {
   std::vector<std::int64_t> ids;
   for (const Settlement& one : settlements)
     if (one.skip_locked) ids.push_back(one.token.id);
   return store.table().try_lock_rows(ids);
 }
 
-std::vector<SettleStatus> settle_unlocked(Store& store, std::span<const Settlement> settlements, Batching rows) {
-  std::vector<SettleStatus> statuses = settle_each(store, settlements, rows);
+std::vector<SettleStatus> settle_unlocked_rows(Store& store, std::span<const Settlement> settlements, Batching rows) {
+  std::vector<SettleStatus> statuses = write_settlements(store, settlements, rows);
   record_attempts(store, settlements, statuses);
-  store.table().show_settled(settlements, statuses);
+  store.table().write_back_settled(settlements, statuses);
   return statuses;
 }
 
-std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Batching rows) {
-  const std::set<std::int64_t> locked = locked_among(store, settlements);
-  if (locked.empty()) return settle_unlocked(store, settlements, rows);
+std::vector<SettleStatus> settle_in_transaction(Store& store, std::span<const Settlement> settlements, Batching rows) {
+  const std::set<std::int64_t> locked = ids_locked_by_others(store, settlements);
+  if (locked.empty()) return settle_unlocked_rows(store, settlements, rows);
   const auto is_free = [&](const Settlement& one) { return !one.skip_locked || !locked.contains(one.token.id); };
   std::vector<Settlement> free;
   std::copy_if(settlements.begin(), settlements.end(), std::back_inserter(free), is_free);
-  const std::vector<SettleStatus> of_free = settle_unlocked(store, free, rows);
+  const std::vector<SettleStatus> of_free = settle_unlocked_rows(store, free, rows);
   std::vector<SettleStatus> statuses;
   auto next = of_free.begin();
   for (const Settlement& one : settlements) statuses.push_back(is_free(one) ? *next++ : SettleStatus::locked);
@@ -247,20 +248,20 @@ void run_settling_transaction(Store& store, const char* doing, std::span<const S
 
 // A row that is as we would have left it was settled by us. FOR UPDATE waits for a COMMIT that is still running on a
 // lost connection.
-SettleStatus settle_unless_done(Store& store, const Settlement& settlement) {
+SettleStatus settle_unless_already_settled(Store& store, const Settlement& settlement) {
   const std::span one(&settlement, 1);
-  if (!locked_among(store, one).empty()) return SettleStatus::locked;
+  if (!ids_locked_by_others(store, one).empty()) return SettleStatus::locked;
   if (is_settled(store.rows(), settlement)) return SettleStatus::applied;
-  return settle_unlocked(store, one, Batching::one_by_one).front();
+  return settle_unlocked_rows(store, one, Batching::one_by_one).front();
 }
 
-SettleStatus settle_alone(Store& store, const Settlement& settlement) {
+SettleStatus settle_in_own_transaction(Store& store, const Settlement& settlement) {
   SettleStatus status = SettleStatus::locked;
   try {
     store.write("settle", [&] {
       std::optional<ShortLockWait> brief;
       if (settlement.skip_locked) brief.emplace(store.connection());
-      without_lock_retry(std::span(&settlement, 1), [&] { status = settle_unless_done(store, settlement); });
+      without_lock_retry(std::span(&settlement, 1), [&] { status = settle_unless_already_settled(store, settlement); });
     });
   } catch (const LockWaitTimedOut&) {
     return SettleStatus::locked;
@@ -269,55 +270,57 @@ SettleStatus settle_alone(Store& store, const Settlement& settlement) {
 }
 
 void mark_for_separate_settling(Store& store, std::span<const Settlement> settlements) {
-  std::set<std::int64_t>& apart = store.memory().settled_apart;
-  if (apart.size() > kMostApart) apart.clear();
+  std::set<std::int64_t>& apart = store.state_between_calls().ids_to_settle_separately;
+  if (apart.size() > kMaxIdsToSettleSeparately) apart.clear();
   for (const Settlement& one : settlements) apart.insert(one.token.id);
 }
 
-bool must_settle_apart(Store& store, std::span<const Settlement> settlements) {
-  return std::any_of(settlements.begin(), settlements.end(),
-                     [&](const Settlement& one) { return store.memory().settled_apart.contains(one.token.id); });
+bool must_settle_separately(Store& store, std::span<const Settlement> settlements) {
+  return std::any_of(settlements.begin(), settlements.end(), [&](const Settlement& one) {
+    return store.state_between_calls().ids_to_settle_separately.contains(one.token.id);
+  });
 }
 
-std::vector<SettleStatus> settle_together(Store& store, std::span<const Settlement> settlements) {
+std::vector<SettleStatus> settle_in_one_transaction(Store& store, std::span<const Settlement> settlements) {
   std::vector<SettleStatus> statuses;
   try {
     run_settling_transaction(store, "settle", settlements,
-                             [&](Batching rows) { statuses = settle_within(store, settlements, rows); });
-  } catch (const LostCommit& lost) {
-    return store.look_up("settle", lost, [&] { return settle_apart(store, settlements); });
+                             [&](Batching rows) { statuses = settle_in_transaction(store, settlements, rows); });
+  } catch (const CommitOutcomeUnknown& lost) {
+    return store.resolve_unknown_commit("settle", lost, [&] { return settle_separately(store, settlements); });
   } catch (const LockWaitTimedOut&) {
-    return settle_apart(store, settlements);
+    return settle_separately(store, settlements);
   }
   return statuses;
 }
 
 }  // namespace
 
-void follow_server_time(Store& store, const ClaimResult& result) {
+void detect_server_clock_change(Store& store, const ClaimResult& result) {
   Connection& connection = store.connection();
   if (!result.events.empty() && std::chrono::abs(result.events.back().update_time - connection.now()) > kClockTolerance)
-    connection.forget_time();
+    connection.invalidate_server_time();
 }
 
 // The slow path, after a COMMIT without an answer or a lock timeout. Each settlement gets its own transaction, and may
 // have been recorded already. Those that are locked take this path again next time.
-std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements) {
+std::vector<SettleStatus> settle_separately(Store& store, std::span<const Settlement> settlements) {
   mark_for_separate_settling(store, settlements);  // After an exception, all their outcomes are unknown.
   std::vector<SettleStatus> statuses;
-  for (const Settlement& one : settlements) statuses.push_back(settle_alone(store, one));
+  for (const Settlement& one : settlements) statuses.push_back(settle_in_own_transaction(store, one));
   for (std::size_t at = 0; at < settlements.size(); ++at)
-    if (statuses[at] != SettleStatus::locked) store.memory().settled_apart.erase(settlements[at].token.id);
+    if (statuses[at] != SettleStatus::locked)
+      store.state_between_calls().ids_to_settle_separately.erase(settlements[at].token.id);
   return statuses;
 }
 
 // After a lost COMMIT, the committed events are recognised by their ids, and the others are inserted again.
 std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
-  auto results = store.write_repeatable("append", [&] {
+  auto results = store.write_idempotent("append", [&] {
     store.before_append(batch.events);
     return store.table().append(batch);
   });
-  store.memory().change_tokens.reset();
+  store.state_between_calls().change_tokens.reset();
   return results;
 }
 
@@ -327,10 +330,10 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   try {
     return store.transact("claim", [&] {
       if (store.connection().has_other_primaries()) ++runs_in_cluster;
-      return claimed = claim_within(store, request);
+      return claimed = claim_in_transaction(store, request);
     });
-  } catch (const LostCommit& lost) {
-    return store.look_up("claim", lost, [&] { return claim_after_lost_commit(store, claimed); });
+  } catch (const CommitOutcomeUnknown& lost) {
+    return store.resolve_unknown_commit("claim", lost, [&] { return claim_after_lost_commit(store, claimed); });
   } catch (const StorageError& error) {
     // A node that can't catch up is also busy, but already at BEGIN, and that error is passed on.
     if (error.code() != ErrorCode::busy || runs_in_cluster < 2) throw;
@@ -340,12 +343,13 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
-  std::vector<SettleStatus> statuses =
-      must_settle_apart(store, settlements) ? settle_apart(store, settlements) : settle_together(store, settlements);
+  std::vector<SettleStatus> statuses = must_settle_separately(store, settlements)
+                                           ? settle_separately(store, settlements)
+                                           : settle_in_one_transaction(store, settlements);
   for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
   // A success can only unblock events that are already due, which the next wait sees. Other outcomes create new due
   // times, so the next wait must end at once.
-  std::optional<ChangeTokens>& change_tokens = store.memory().change_tokens;
+  std::optional<ChangeTokens>& change_tokens = store.state_between_calls().change_tokens;
   const auto succeeds = [](const Settlement& one) { return one.command == Command::succeed; };
   if (change_tokens && std::all_of(settlements.begin(), settlements.end(), succeeds))
     change_tokens->due = 0;
@@ -356,25 +360,26 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
 }
 
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
-  if (must_settle_apart(store, settlements)) return {settle_events(store, settlements), claim_events(store, request)};
+  if (must_settle_separately(store, settlements))
+    return {settle_events(store, settlements), claim_events(store, request)};
   ExchangeResult result;
   bool claimed_before = false;
   try {
     run_settling_transaction(store, "exchange", settlements, [&](Batching rows) {
-      result.settled = settle_within(store, settlements, rows);
+      result.settled = settle_in_transaction(store, settlements, rows);
       for (const Settlement& one : settlements) store.scanner().hint(one.token.id);
       // In a cluster claims often conflict but settlements hardly ever, so a repeated transaction leaves the claim out.
       const bool is_contended = std::exchange(claimed_before, true) && store.connection().has_other_primaries();
-      result.claimed = is_contended ? result_of_lost_claim_race() : claim_within(store, request);
+      result.claimed = is_contended ? result_of_lost_claim_race() : claim_in_transaction(store, request);
     });
-  } catch (const LostCommit& lost) {
+  } catch (const CommitOutcomeUnknown& lost) {
     mark_for_separate_settling(store, settlements);
-    store.look_up("exchange", lost, [&] {
+    store.resolve_unknown_commit("exchange", lost, [&] {
       result.claimed = claim_after_lost_commit(store, result.claimed);
-      result.settled = settle_apart(store, settlements);
+      result.settled = settle_separately(store, settlements);
     });
   } catch (const LockWaitTimedOut&) {
-    result = {settle_apart(store, settlements), result_of_lost_claim_race()};
+    result = {settle_separately(store, settlements), result_of_lost_claim_race()};
   }
   trim_attempts(store);
   return result;
@@ -389,7 +394,7 @@ std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tok
     const std::set<std::int64_t> locked = try_lock_rows(store.rows(), ids);
     std::vector<Token> free(tokens.begin(), tokens.end());
     std::erase_if(free, [&](const Token& token) { return locked.contains(token.id); });
-    const std::vector<Token> ours = held(store, free);
+    const std::vector<Token> ours = lock_valid_tokens(store, free);
     if (!ours.empty()) {
       Statement& rows = store.rows().named_list("extend", ours.size());
       rows.add(lease.count());

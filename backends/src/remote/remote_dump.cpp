@@ -18,10 +18,10 @@ std::vector<std::string> dumped_tables(backends::Statements& statements, const s
     tables.insert(messages);
   if (has_table(statements, "waybill_subscription"))
     for (const char* part : {"", "_mark", "_queue", "_held"}) tables.insert(std::string("waybill_subscription") + part);
-  for (const std::string_view table : backends::kTablesOfEvents) tables.emplace(table);
+  for (const std::string_view table : backends::kEventTableNames) tables.emplace(table);
   std::vector<std::string> in_order(tables.begin(), tables.end());
   if (chosen)
-    for (const std::string& table : tables_of(statements, *chosen))
+    for (const std::string& table : tables_of_mapping(statements, *chosen))
       if (!tables.contains(table)) in_order.push_back(table);
   return in_order;
 }
@@ -41,7 +41,7 @@ std::string read_dump(const std::string& path, std::string_view title, const std
   throw StorageError(ErrorCode::corrupt, "'" + path + "' is truncated or damaged; nothing was restored");
 }
 
-void require_empty(backends::Statements& statements, const std::string& table, const std::string& locking) {
+void require_empty_table(backends::Statements& statements, const std::string& table, const std::string& locking) {
   const backends::Dialect& names = *statements.driver().dialect;
   if (table == names.quoted_table("waybill_note") || table == names.quoted_table("waybill_counter")) return;
   if (first_integer(*statements.driver().prepare("SELECT 1 FROM " + table + " LIMIT 1" + locking)))

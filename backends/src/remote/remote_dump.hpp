@@ -16,21 +16,21 @@ inline constexpr std::chrono::hours kDumpTimeout{1};
 /// Writes a backup line by line, and keeps the checksum of all lines.
 class DumpWriter {
  public:
-  DumpWriter(backends::DraftFile& draft, std::string_view title, const std::string& taken) : draft_(draft) {
+  DumpWriter(backends::AtomicFileWriter& draft, std::string_view title, const std::string& taken) : draft_file_(draft) {
     write(std::string(title) + taken);
   }
   void write(std::string line) {
-    sum_ = detail::fnv1a(line, sum_);
-    draft_.write(line += '\n');
+    checksum_ = detail::fnv1a(line, checksum_);
+    draft_file_.write(line += '\n');
   }
   void publish() {
-    write(checksum_line(sum_));
-    draft_.publish();
+    write(checksum_line(checksum_));
+    draft_file_.publish();
   }
 
  private:
-  backends::DraftFile& draft_;
-  std::uint64_t sum_{detail::kFnvOffsetBasis};
+  backends::AtomicFileWriter& draft_file_;
+  std::uint64_t checksum_{detail::kFnvOffsetBasis};
 };
 
 /// Returns waybill's data tables and the adopted one. A table of copies comes after its original, so that the dumped
@@ -42,6 +42,6 @@ std::string read_dump(const std::string& path, std::string_view title, const std
                       const std::function<void(const std::string&)>& use);
 /// Throws StorageError `invalid` if the quoted table has rows. Even an unused store has notes and counters, so those
 /// may. `locking` ends the SELECT.
-void require_empty(backends::Statements& statements, const std::string& table, const std::string& locking = {});
+void require_empty_table(backends::Statements& statements, const std::string& table, const std::string& locking = {});
 
 }  // namespace waybill::remote

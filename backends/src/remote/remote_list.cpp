@@ -15,23 +15,24 @@ namespace {
 
 using backends::View;
 
-constexpr std::string_view kDue =
+constexpr std::string_view kIsDueSql =
     "publish_status IN (0, 3) AND NOT {dead} AND (next_retry_time IS NULL OR next_retry_time <= {now})";
 
-std::string status_list(const std::vector<Status>& statuses) {
+std::string status_in_list_sql(const std::vector<Status>& statuses) {
   std::string text;
   for (const Status status : statuses) text += (text.empty() ? "" : ", ") + std::to_string(static_cast<int>(status));
   return "publish_status IN (" + text + ")";
 }
 
-Statements& listed_view(Store& store, const EventFilter& filter) {
+Statements& view_for_filter(Store& store, const EventFilter& filter) {
   const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
   const bool any = by_key || !backends::is_about_unsettled(filter);
   return store.table().view(any ? View::listed : View::listed_unfinished);
 }
 
-std::vector<Event> read_listed(Store& store, const EventFilter& filter, const Page& page, std::string_view columns) {
-  Statements& view = listed_view(store, filter);
+std::vector<Event> read_filtered_page(Store& store, const EventFilter& filter, const Page& page,
+                                      std::string_view columns) {
+  Statements& view = view_for_filter(store, filter);
   if (view.texts().has_indexes) return store.read_indexed(view, filter, page, columns);
   return read_parts(view, {{conditions_of(filter, page, store.table().traits().signed_ids), ""}}, page, columns);
 }
@@ -47,9 +48,9 @@ Conditions conditions_of(const EventFilter& filter, const Page& page, bool signe
   else if (page.after_id)
     conditions.add_id(behind, *page.after_id);
   if (filter.ids) conditions.add_ids(*filter.ids, signed_ids);
-  if (!filter.statuses.empty()) conditions.add(status_list(filter.statuses));
+  if (!filter.statuses.empty()) conditions.add(status_in_list_sql(filter.statuses));
   if (filter.dead) conditions.add(*filter.dead ? "{dead}" : "NOT {dead}");
-  if (filter.due) conditions.add(kDue);
+  if (filter.due) conditions.add(kIsDueSql);
   if (filter.lease_expired) conditions.add("publish_status = 1 AND lock_until <= {now}");
   conditions.add_if("event_no = ?", filter.event_no);
   conditions.add_if("aggregate_type = ?", filter.aggregate_type);
@@ -83,14 +84,14 @@ std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& p
   const auto list = statements.prepare_rendered(std::move(text));
   for (const Part& part : parts) part.conditions.bind(*list).add(page.limit);
   const auto id_before = statements.driver().id_before;
-  return backends::page_among(*list, page, [&](const Event& a, const Event& b) {
+  return backends::read_sorted_page(*list, page, [&](const Event& a, const Event& b) {
     return parts.size() > 1 && (page.newest_first ? id_before(b.id, a.id) : id_before(a.id, b.id));
   });
 }
 
 std::vector<Event> list_events(Store& store, const EventFilter& filter, const Page& page) {
   if (page.limit == 0) return {};
-  return read_listed(store, filter, page, listed_view(store, filter).texts().listed_columns(page.payloads));
+  return read_filtered_page(store, filter, page, view_for_filter(store, filter).texts().listed_columns(page.payloads));
 }
 
 // The client library buffers a whole result, so the events are read in pages. The first pages are small, because most
@@ -98,10 +99,10 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
   constexpr std::size_t kFirstPart = 128;
   constexpr std::size_t kLargestPart = 8192;
-  const std::string columns = backends::glance_columns(listed_view(store, filter).texts());
+  const std::string columns = backends::glance_columns(view_for_filter(store, filter).texts());
   for (std::size_t rows = kFirstPart; rest.limit > 0; rows = std::min(4 * rows, kLargestPart)) {
     const Page part{std::min(rows, rest.limit), rest.newest_first, rest.after_id, false};
-    const std::vector<Event> events = read_listed(store, filter, part, columns);
+    const std::vector<Event> events = read_filtered_page(store, filter, part, columns);
     for (const Event& event : events) {
       rest.after_id = event.id;
       --rest.limit;

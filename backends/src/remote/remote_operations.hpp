@@ -16,10 +16,10 @@ namespace waybill::remote {
 [[nodiscard]] ClaimResult claim_events(Store& store, const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements);
 /// If the server's clock was set since it was last read, makes the retry times of the claimed events use the new one.
-void follow_server_time(Store& store, const ClaimResult& result);
+void detect_server_clock_change(Store& store, const ClaimResult& result);
 /// Records each settlement in a transaction of its own. It is safe if an earlier transaction, whose outcome is unknown,
 /// has already recorded some of them.
-[[nodiscard]] std::vector<SettleStatus> settle_apart(Store& store, std::span<const Settlement> settlements);
+[[nodiscard]] std::vector<SettleStatus> settle_separately(Store& store, std::span<const Settlement> settlements);
 [[nodiscard]] ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements,
                                              const ClaimRequest& request);
 [[nodiscard]] std::vector<SettleStatus> extend_leases(Store& store, std::span<const Token> tokens, Duration lease);

@@ -1,5 +1,5 @@
-// Implements OrderCheck, which keeps the events of each aggregate in order when several relays claim from one database
-// server. An event may be claimed only if no earlier event of its aggregate blocks it.
+// Implements AggregateOrderCheck, which keeps the events of each aggregate in order when several relays claim from one
+// database server. An event may be claimed only if no earlier event of its aggregate blocks it.
 
 #include "remote/remote_order.hpp"
 
@@ -7,33 +7,35 @@
 
 namespace waybill::remote {
 
-void OrderCheck::begin_claim(DeadHead dead_head) {
+void AggregateOrderCheck::begin_claim(DeadHead dead_head) {
   dead_head_blocks_ = dead_head == DeadHead::block;
   claimed_ids_by_aggregate_.clear();
 }
 
 // The prefix of an aggregate is not read while its known blocker remains, since thousands of events may wait behind it.
-void OrderCheck::read_prefixes(const Candidates& candidates) {
+void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates) {
   const std::unordered_set<std::int64_t> unresolved = unresolved_blockers(candidates);
-  prefixes_.clear();
-  std::map<std::string_view, std::vector<Prefixes::value_type*>> by_type;
+  unfinished_prefixes_.clear();
+  std::map<std::string_view, std::vector<PrefixesByAggregate::value_type*>> by_type;
   for (const Candidate& one : candidates) {
-    if (!one.ours) continue;
-    const auto known = blockers_.find(one.aggregate);
-    if (known != blockers_.end() && id_before_(known->second, one.id) && unresolved.contains(known->second)) continue;
-    const auto [entry, is_first] = prefixes_.try_emplace(one.aggregate, Prefix{.last = one.id});
+    if (!one.is_in_own_partitions) continue;
+    const auto known = blocker_id_by_aggregate_.find(one.aggregate);
+    if (known != blocker_id_by_aggregate_.end() && id_before_(known->second, one.id) &&
+        unresolved.contains(known->second))
+      continue;
+    const auto [entry, is_first] = unfinished_prefixes_.try_emplace(one.aggregate, UnfinishedPrefix{.last = one.id});
     if (is_first) by_type[one.aggregate.first].push_back(&*entry);
   }
   for (const Candidate& one : candidates)
-    if (const auto found = prefixes_.find(one.aggregate); found != prefixes_.end()) {
+    if (const auto found = unfinished_prefixes_.find(one.aggregate); found != unfinished_prefixes_.end()) {
       ++found->second.length;
       found->second.last = std::max(found->second.last, one.id, id_before_);
     }
-  for (auto& [aggregate, prefix] : prefixes_)
+  for (auto& [aggregate, prefix] : unfinished_prefixes_)
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
       prefix.length += taken->second.size();
   for (const auto& [type, prefixes] : by_type) read_prefixes_in_one_query(prefixes);
-  for (auto& [aggregate, prefix] : prefixes_) {
+  for (auto& [aggregate, prefix] : unfinished_prefixes_) {
     std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
     if (const auto taken = claimed_ids_by_aggregate_.find(aggregate); taken != claimed_ids_by_aggregate_.end())
       std::erase_if(prefix.ids, [&](std::int64_t id) { return taken->second.contains(id); });
@@ -42,12 +44,12 @@ void OrderCheck::read_prefixes(const Candidates& candidates) {
 
 // Reads several prefixes with one statement. It has one LIMIT for all of them, and if it reaches that, any event may be
 // missing. The aggregates are then read again in two halves.
-void OrderCheck::read_prefixes_in_one_query(std::span<Prefixes::value_type* const> prefixes) {
+void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type* const> prefixes) {
   constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
   std::size_t most = kRowsPerStatement;
   std::int64_t last = prefixes.front()->second.last;
-  std::map<std::string_view, Prefix*> by_id;
-  for (Prefixes::value_type* one : prefixes) {
+  std::map<std::string_view, UnfinishedPrefix*> by_id;
+  for (PrefixesByAggregate::value_type* one : prefixes) {
     most += one->second.length;
     last = std::max(last, one->second.last, id_before_);
     one->second.ids.clear();
@@ -60,12 +62,13 @@ void OrderCheck::read_prefixes_in_one_query(std::span<Prefixes::value_type* cons
     if (const auto found = by_id.find(row->text(0)); found != by_id.end())
       found->second->ids.push_back(row->integer(1));
   if (count < most) return;
-  if (prefixes.size() == 1) return read_single_prefix(prefixes.front()->first, prefixes.front()->second);
+  if (prefixes.size() == 1) return read_one_aggregate_prefix(prefixes.front()->first, prefixes.front()->second);
   read_prefixes_in_one_query(prefixes.first(prefixes.size() / 2));
   read_prefixes_in_one_query(prefixes.subspan(prefixes.size() / 2));
 }
 
-void OrderCheck::read_single_prefix(const Candidate::AggregateKey& aggregate, Prefix& prefix) {
+void AggregateOrderCheck::read_one_aggregate_prefix(const Candidate::AggregateKey& aggregate,
+                                                    UnfinishedPrefix& prefix) {
   Statement& query = statements_.named("first_unsettled");
   const auto add_part = [&](auto... more) {
     query.add(aggregate.first, aggregate.second, aggregate.second).add_id(prefix.last).add(more..., prefix.length);
@@ -78,11 +81,11 @@ void OrderCheck::read_single_prefix(const Candidate::AggregateKey& aggregate, Pr
   if (prefix.ids.size() > prefix.length) prefix.ids.resize(prefix.length);  // Beyond that, a status may have gaps.
 }
 
-std::unordered_set<std::int64_t> OrderCheck::unresolved_blockers(const Candidates& candidates) {
+std::unordered_set<std::int64_t> AggregateOrderCheck::unresolved_blockers(const Candidates& candidates) {
   std::set<std::int64_t> ids;
   for (const Candidate& one : candidates) {
-    const auto known = blockers_.find(one.aggregate);
-    if (known == blockers_.end()) continue;
+    const auto known = blocker_id_by_aggregate_.find(one.aggregate);
+    if (known == blocker_id_by_aggregate_.end()) continue;
     const auto taken = claimed_ids_by_aggregate_.find(one.aggregate);
     if (taken == claimed_ids_by_aggregate_.end() || !taken->second.contains(known->second)) ids.insert(known->second);
   }
@@ -93,22 +96,23 @@ std::unordered_set<std::int64_t> OrderCheck::unresolved_blockers(const Candidate
   return unresolved;
 }
 
-bool OrderCheck::may_claim(const Candidate& one, bool open) {
+bool AggregateOrderCheck::may_claim(const Candidate& one, bool open) {
   constexpr std::size_t kMostBlockers = 100'000;  // They take about 20 MB. A forgotten one is found again.
-  const auto found = prefixes_.find(one.aggregate);
-  if (found == prefixes_.end()) return false;  // The aggregate waits as before.
-  Prefix& prefix = found->second;
+  const auto found = unfinished_prefixes_.find(one.aggregate);
+  if (found == unfinished_prefixes_.end()) return false;  // The aggregate waits as before.
+  UnfinishedPrefix& prefix = found->second;
   if (prefix.at == prefix.ids.size()) return false;
   if (open && prefix.ids[prefix.at] == one.id) {
     ++prefix.at;
     return true;
   }
-  if (blockers_.size() == kMostBlockers) blockers_.clear();
-  blockers_[one.aggregate] = prefix.ids[prefix.at];
+  if (blocker_id_by_aggregate_.size() == kMostBlockers) blocker_id_by_aggregate_.clear();
+  blocker_id_by_aggregate_[one.aggregate] = prefix.ids[prefix.at];
   return false;
 }
 
-void OrderCheck::drop_followers(const std::vector<const Candidate*>& chosen, std::vector<Event>& locked) const {
+void AggregateOrderCheck::drop_events_after_gaps(const std::vector<const Candidate*>& chosen,
+                                                 std::vector<Event>& locked) const {
   std::unordered_set<std::int64_t> got;
   for (const Event& event : locked) got.insert(event.id);
   std::map<Candidate::AggregateKey, std::int64_t> missing;

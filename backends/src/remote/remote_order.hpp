@@ -20,45 +20,45 @@ namespace waybill::remote {
 ///
 /// Only a prefix of each aggregate is read: as many events as the claim could take, and one more that may block it. A
 /// blocking event is remembered, and the next claim first checks whether it is still there.
-class OrderCheck {
+class AggregateOrderCheck {
  public:
-  explicit OrderCheck(Statements& statements) : statements_(statements) {}
+  explicit AggregateOrderCheck(Statements& statements) : statements_(statements) {}
 
   void begin_claim(DeadHead dead_head);
   /// Reads the prefixes of the candidates' aggregates. Call it before any candidate is locked. That is safe, since the
   /// unfinished events before a candidate can only become fewer.
-  void read_prefixes(const Candidates& candidates);
+  void read_unfinished_prefixes(const Candidates& candidates);
   /// Returns whether the candidate is next in its aggregate and is `open`, which means that nothing else forbids it.
   /// Call it for each candidate in turn. One that is not `open` holds back the later events of its aggregate.
   [[nodiscard]] bool may_claim(const Candidate& one, bool open);
   /// Removes from `locked` each event that comes after a chosen event of its aggregate which could not be locked.
-  void drop_followers(const std::vector<const Candidate*>& chosen, std::vector<Event>& locked) const;
-  void note_taken(const Event& event) {
+  void drop_events_after_gaps(const std::vector<const Candidate*>& chosen, std::vector<Event>& locked) const;
+  void record_claimed(const Event& event) {
     claimed_ids_by_aggregate_[{event.aggregate_type, event.aggregate_id}].insert(event.id);
   }
 
  private:
   /// The first unfinished events of one aggregate.
-  struct Prefix {
+  struct UnfinishedPrefix {
     std::size_t length{1};            ///< How many events must be read to decide about its candidates.
     std::int64_t last{0};             ///< The id of its last candidate.
     std::vector<std::int64_t> ids{};  ///< In order, and without those that this claim has taken.
     std::size_t at{0};                ///< The index in `ids` of the next event that may be claimed.
   };
-  using Prefixes = std::map<Candidate::AggregateKey, Prefix>;
+  using PrefixesByAggregate = std::map<Candidate::AggregateKey, UnfinishedPrefix>;
 
   [[nodiscard]] std::unordered_set<std::int64_t> unresolved_blockers(const Candidates& candidates);
   /// The aggregates must be of one type.
-  void read_prefixes_in_one_query(std::span<Prefixes::value_type* const> prefixes);
-  void read_single_prefix(const Candidate::AggregateKey& aggregate, Prefix& prefix);
+  void read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type* const> prefixes);
+  void read_one_aggregate_prefix(const Candidate::AggregateKey& aggregate, UnfinishedPrefix& prefix);
 
   Statements& statements_;
   bool (*id_before_)(std::int64_t, std::int64_t){statements_.driver().id_before};
   bool dead_head_blocks_{true};
   std::map<Candidate::AggregateKey, std::set<std::int64_t>> claimed_ids_by_aggregate_;
-  Prefixes prefixes_;
+  PrefixesByAggregate unfinished_prefixes_;
   /// The event for which each aggregate last had to wait. It is kept across claims.
-  std::map<Candidate::AggregateKey, std::int64_t> blockers_;
+  std::map<Candidate::AggregateKey, std::int64_t> blocker_id_by_aggregate_;
 };
 
 }  // namespace waybill::remote

@@ -11,7 +11,8 @@ namespace waybill::remote {
 
 /// Asks the options' command or file, and returns `fixed` if they have neither. Throws StorageError `denied`.
 template <class StoreOptions>
-[[nodiscard]] std::string password_now(const StoreOptions& options, const std::string& fixed, Duration limit) try {
+[[nodiscard]] std::string fetch_current_password(const StoreOptions& options, const std::string& fixed,
+                                                 Duration limit) try {
   if (options.password_command.empty()) return detail::current_password(options.password_file, fixed);
   return detail::password_from_command(options.password_command, limit);
 } catch (const ConfigError& error) {

@@ -18,9 +18,10 @@ using backends::View;
 /// Returns whether the index for replays exists, and warns once if not. It is not created here, because the user
 /// decides when a large table gets an index. Without it, each page reads the whole table.
 bool has_published_index(Store& store) {
-  const std::string_view remedy = store.missing_replay_index();
+  const std::string_view remedy = store.missing_replay_index_ddl();
   if (remedy.empty()) return true;
-  if (const LogSink& log = store.settings().log; log && !std::exchange(store.memory().slow_replay_logged, true))
+  if (const LogSink& log = store.settings().log;
+      log && !std::exchange(store.state_between_calls().slow_replay_logged, true))
     log(LogLevel::warning, "replay reads the whole table for each page; it is quick with: " + std::string(remedy));
   return false;
 }

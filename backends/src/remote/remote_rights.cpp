@@ -12,37 +12,37 @@
 namespace waybill::remote {
 namespace {
 
-struct RightsOfRelay {
-  std::vector<NeededRights> needed;
-  std::optional<NeededRights> optional{};
+struct RelayPrivileges {
+  std::vector<RequiredPrivileges> needed;
+  std::optional<RequiredPrivileges> optional{};
 };
 
-bool purges_by_rule(backends::Table& table) {
+bool has_purge_after_rule(backends::Table& table) {
   const StoreRules rules = backends::if_visible([&] { return notes::kRules.read(table); });
   return parse_duration(rules.value("purge-after")).has_value();
 }
 
 // The owner of an existing table may well withhold what delivery does not need.
-RightsOfRelay rights_of_relay(backends::Table& table) {
-  RightsOfRelay all{tables_of_relay(table)};
-  const std::optional<backends::Table::Existing> existing = table.existing();
+RelayPrivileges privileges_for_relay(backends::Table& table) {
+  RelayPrivileges all{privileges_on_own_tables(table)};
+  const std::optional<backends::Table::ApplicationTable> existing = table.existing();
   if (!existing) return all;
   const auto& [name, column, is_copied] = *existing;
   // A purge locks its rows first, for which PostgreSQL asks for UPDATE.
-  const char* rights = purges_by_rule(table) ? "SELECT, UPDATE, DELETE" : is_copied ? "SELECT" : "SELECT, UPDATE";
+  const char* rights = has_purge_after_rule(table) ? "SELECT, UPDATE, DELETE" : is_copied ? "SELECT" : "SELECT, UPDATE";
   if (is_copied) all.needed.insert(all.needed.begin(), {table.upkeep().texts().table, "waybill_status"});
   all.needed.insert(all.needed.begin(), {name, column, rights});
-  all.optional = NeededRights{name, column, is_copied ? "UPDATE, DELETE" : "INSERT, DELETE"};
+  all.optional = RequiredPrivileges{name, column, is_copied ? "UPDATE, DELETE" : "INSERT, DELETE"};
   return all;
 }
 
-Finding needed_rights_finding(const std::vector<NeededRights>& all, const std::string& account,
-                              const std::function<LackingRights(const NeededRights&)>& lacking_of) {
+Finding required_privileges_finding(const std::vector<RequiredPrivileges>& all, const std::string& account,
+                                    const std::function<MissingPrivileges(const RequiredPrivileges&)>& lacking_of) {
   using Level = Finding::Level;
   Finding finding{Level::warning, "rights", account + " lacks ", {}};
   bool only_reads = true;
-  for (const NeededRights& needed : all) {
-    const LackingRights lacking = lacking_of(needed);
+  for (const RequiredPrivileges& needed : all) {
+    const MissingPrivileges lacking = lacking_of(needed);
     only_reads = only_reads && needed.rights == (lacking.rights.empty() ? "SELECT" : "SELECT, " + lacking.rights);
     if (lacking.rights.empty()) continue;
     const char* between = finding.advice.empty() ? "" : "; ";
@@ -57,11 +57,11 @@ Finding needed_rights_finding(const std::vector<NeededRights>& all, const std::s
 
 }  // namespace
 
-std::vector<NeededRights> tables_of_relay(backends::Table& table) {
-  std::vector<NeededRights> tables{{table.rows().texts().table, "publish_status"},
-                                   {"waybill_note", "value"},
-                                   {"waybill_counter", "value"},
-                                   {"waybill_attempt", "event_table"}};
+std::vector<RequiredPrivileges> privileges_on_own_tables(backends::Table& table) {
+  std::vector<RequiredPrivileges> tables{{table.rows().texts().table, "publish_status"},
+                                         {"waybill_note", "value"},
+                                         {"waybill_counter", "value"},
+                                         {"waybill_attempt", "event_table"}};
   if (table.traits().archive) {
     const backends::TableTexts& source = table.upkeep().texts();
     if (source.table != tables.front().table) tables.push_back({source.table, source.name_of("publish_status")});
@@ -76,13 +76,13 @@ std::vector<NeededRights> tables_of_relay(backends::Table& table) {
   return tables;
 }
 
-std::vector<Finding> rights_findings(backends::Table& table, const std::function<std::string()>& account,
-                                     const std::function<LackingRights(const NeededRights&)>& lacking_of) {
-  LackingRights more;
+std::vector<Finding> privilege_findings(backends::Table& table, const std::function<std::string()>& account,
+                                        const std::function<MissingPrivileges(const RequiredPrivileges&)>& lacking_of) {
+  MissingPrivileges more;
   std::vector<Finding> findings{backends::checked("rights", [&] {
-    const RightsOfRelay rights = rights_of_relay(table);
+    const RelayPrivileges rights = privileges_for_relay(table);
     if (rights.optional) more = lacking_of(*rights.optional);
-    return needed_rights_finding(rights.needed, account(), lacking_of);
+    return required_privileges_finding(rights.needed, account(), lacking_of);
   })};
   if (!more.rights.empty())
     findings.push_back({Finding::Level::ok,

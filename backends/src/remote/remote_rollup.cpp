@@ -11,9 +11,9 @@
 namespace waybill::remote {
 namespace {
 
-constexpr std::string_view kCursor = "rollup_cursor";
-constexpr Day kLastDay{std::chrono::year{9999} / 12 / 31};  ///< The last day that can be stored.
-constexpr std::int64_t kRowsPerDayScan = 100000;            ///< The rows of one statement, which take some 100 ms.
+constexpr std::string_view kRollupCursorCounterName = "rollup_cursor";
+constexpr Day kLastStorableDay{std::chrono::year{9999} / 12 / 31};  ///< The last day that can be stored.
+constexpr std::int64_t kRowsPerDayScan = 100000;  ///< The rows of one statement, which take some 100 ms.
 
 /// Ranges end at a day's last microsecond, because the start of the next day may be a time that no server can store.
 Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration{1}; }
@@ -21,11 +21,11 @@ Timestamp last_moment_of(Day day) { return day + std::chrono::days{1} - Duration
 // Counts the stored events of each day, with one statement per day so that none grows with the table. The archive is
 // read second, so an event that moves there meanwhile is seen at least once. A day that seems to have too many events
 // is merely counted again.
-backends::DayTotals present_totals(Statements& statements) {
+backends::DayTotals count_stored_events_by_day(Statements& statements) {
   backends::DayTotals totals;
   for (const char* table : {backends::kMainTable, backends::kArchiveTable}) {
     const auto about = [&](std::string_view name) -> auto& { return statements.get_on(statements.text(name), table); };
-    for (Day day = day_of(kFirstTime); day <= kLastDay; day += std::chrono::days{1}) {
+    for (Day day = day_of(kFirstTime); day <= kLastStorableDay; day += std::chrono::days{1}) {
       const std::optional<Timestamp> first = first_time(about("first_created").add(Timestamp{day}));
       if (!first) break;
       day = std::max(day, day_of(*first));  // A date that no calendar has is read as an earlier one.
@@ -35,9 +35,9 @@ backends::DayTotals present_totals(Statements& statements) {
   return totals;
 }
 
-class Days final : public backends::DaySearch {
+class ServerDaySearch final : public backends::DaySearch {
  public:
-  explicit Days(Statements& statements) : statements_(statements) {}
+  explicit ServerDaySearch(Statements& statements) : statements_(statements) {}
 
   // The archive comes second: an event that moves meanwhile is seen at least once.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
@@ -71,10 +71,10 @@ class Days final : public backends::DaySearch {
 
 /// Sets the cursor by adding to its counter. The counter is signed and ids may be unsigned, so a step across 2^63 may
 /// overflow a single addition.
-void move_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
+void move_rollup_cursor(Statements& statements, std::int64_t from, std::int64_t to) {
   const bool across = from >= 0 && to < 0;
-  if (across) add_to_counter(statements, kCursor, -from);
-  add_to_counter(statements, kCursor, across ? to : to - from);
+  if (across) add_to_counter(statements, kRollupCursorCounterName, -from);
+  add_to_counter(statements, kRollupCursorCounterName, across ? to : to - from);
 }
 
 /// Locks the cursor, calls `plan_from` with its value, and writes the resulting plan.
@@ -83,7 +83,7 @@ RollupResult run_rollup(Statements& statements, Plan plan_from) {
   const std::int64_t cursor = lock_rollup_cursor(statements);
   const backends::RollupPlan plan = plan_from(cursor);
   const RollupResult result = backends::write_rollup(statements, plan);
-  if (plan.cursor != cursor) move_cursor(statements, cursor, plan.cursor);
+  if (plan.cursor != cursor) move_rollup_cursor(statements, cursor, plan.cursor);
   return result;
 }
 
@@ -91,8 +91,8 @@ RollupResult run_rollup(Statements& statements, Plan plan_from) {
 
 // Adding 0 locks the counter's row, and creates it if it is missing.
 std::int64_t lock_rollup_cursor(Statements& statements) {
-  add_to_counter(statements, kCursor, 0);
-  return counter(statements, kCursor);
+  add_to_counter(statements, kRollupCursorCounterName, 0);
+  return counter(statements, kRollupCursorCounterName);
 }
 
 RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits) {
@@ -102,20 +102,20 @@ RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priorit
     const auto by_blocks = [&](std::int64_t cursor) {
       return plan_rollup_by_blocks(store.table(), now, cursor, limit);
     };
-    return store.write_repeatable("rollup", [&] { return run_rollup(table(), by_blocks); });
+    return store.write_idempotent("rollup", [&] { return run_rollup(table(), by_blocks); });
   }
   // The audit runs before the transaction, so that purges need not wait for it. It reads the events before the counts,
   // so a concurrent purge can at worst cause a day to be recounted needlessly.
   const auto audit = [&] {
-    backends::DayTotals present = present_totals(table());
+    backends::DayTotals present = count_stored_events_by_day(table());
     return backends::undercounted_days(std::move(present), backends::counted_totals(table()));
   };
   const std::set<Day> undercounted = audits ? store.read("rollup", audit) : std::set<Day>{};
   const auto by_days = [&](std::int64_t cursor) {
-    Days days(table());
+    ServerDaySearch days(table());
     return backends::plan_rollup(table(), days, cursor, undercounted, limit);
   };
-  return store.write_repeatable("rollup", [&] { return run_rollup(table(), by_days); });
+  return store.write_idempotent("rollup", [&] { return run_rollup(table(), by_days); });
 }
 
 }  // namespace waybill::remote

@@ -10,8 +10,9 @@ namespace waybill::remote {
 
 /// Runs `migrate`. If that gives up on a lock, its error is extended by who holds locks on Waybill's tables or on
 /// `user_table`, as far as a new connection may see that.
-void naming_lock_holders(const std::function<void()>& migrate,
-                         const std::function<std::unique_ptr<Connection>()>& connect, std::string_view user_table);
+void migrate_reporting_lock_holders(const std::function<void()>& migrate,
+                                    const std::function<std::unique_ptr<Connection>()>& connect,
+                                    std::string_view user_table);
 
 /// Throws StorageError `unavailable` while a commit of a session like this one has been waiting for `timeout`.
 ///

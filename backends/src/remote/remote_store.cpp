@@ -18,12 +18,12 @@
 namespace waybill::remote {
 namespace {
 
-constexpr std::chrono::seconds kNextTimeAfter{1};  ///< The pause after the server failed to tell the time.
-constexpr int kMostAttempts = 12;
-constexpr std::chrono::seconds kLongestBusy{10};  ///< Retries end after so long, or after the timeout.
-constexpr std::chrono::seconds kAskRoleEvery{1};
-constexpr std::chrono::seconds kAskRoleWhileIdle{10};
-constexpr const char* kIdleWait = "idle wait";
+constexpr std::chrono::seconds kServerTimeRetryDelay{1};  ///< The pause after the server failed to tell the time.
+constexpr int kMaxAttemptsWhenBusy = 12;
+constexpr std::chrono::seconds kMaxRetryTimeWhenBusy{10};  ///< Retries end after so long, or after the timeout.
+constexpr std::chrono::seconds kReadOnlyCheckInterval{1};
+constexpr std::chrono::seconds kIdleReadOnlyCheckInterval{10};
+constexpr const char* kIdleWaitOperationName = "idle wait";
 
 void sleep_before_retry(int attempt) {
   thread_local std::minstd_rand random{std::random_device{}()};
@@ -38,13 +38,14 @@ Store::Session::Session(std::unique_ptr<Connection> opened, const Settings& sett
       table(open_table(*connection, settings)),
       seed_index(connection->claim_index_has_tries(table->rows())) {}
 
-Store::Cursors::Cursors(const SharedConnectionState& shared)
-    : session(shared.sessions),
+Store::ScanState::ScanState(const SharedConnectionState& shared)
+    : session(shared.session_generation),
       scanner(*shared.session->connection, *shared.session->table, shared.session->seed_index),
-      watch(shared.session->table->rows(), shared.session->seed_index) {}
+      new_work_detector(shared.session->table->rows(), shared.session->seed_index) {}
 
-Store::Store(Settings settings) : settings_(std::move(settings)), wake_file_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  if (!wake_file_.is_open())
+Store::Store(Settings settings)
+    : settings_(std::move(settings)), wake_eventfd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+  if (!wake_eventfd_.is_open())
     throw StorageError(ErrorCode::unavailable, "open: this process has no file descriptor left");
 }
 
@@ -54,54 +55,55 @@ void Store::start() {
     if (apply_rules()) open();
     if (settings_.mode != OpenMode::read_only) table().check_at_start(settings_.log);
   } catch (const StorageError& error) {
-    rethrow_with("open", error);
+    rethrow_with_context("open", error);
   }
 }
 
 void Store::open() {
-  shared_->session.reset();
+  shared_connection_->session.reset();
   if (settings_.mode == OpenMode::create) {
-    naming_lock_holders([&] { migrate(); }, [&] { return connect(); }, settings_.table ? settings_.table->table : "");
+    migrate_reporting_lock_holders([&] { migrate(); }, [&] { return connect(); },
+                                   settings_.table ? settings_.table->table : "");
     settings_.mode = OpenMode::read_write;  // A reconnect must not migrate again.
   }
   std::unique_ptr<Connection> opened = connect();
   if (settings_.mode != OpenMode::read_only) require_no_stuck_commit(*opened, settings_.timeout);
-  if (shared_->limit) opened->limit_transactions(*shared_->limit);
-  shared_->session = std::make_unique<Session>(std::move(opened), settings_);
-  ++shared_->sessions;
-  renew_cursors();
+  if (shared_connection_->limit) opened->limit_transactions(*shared_connection_->limit);
+  shared_connection_->session = std::make_unique<Session>(std::move(opened), settings_);
+  ++shared_connection_->session_generation;
+  reset_scan_state();
 }
 
-void Store::renew_cursors() {
-  cursors_.emplace(*shared_);
-  memory_.change_tokens.reset();
+void Store::reset_scan_state() {
+  scan_state_.emplace(*shared_connection_);
+  state_between_calls_.change_tokens.reset();
 }
 
 // Servers count this limit in whole seconds.
 void Store::limit_transactions(Duration lease) {
   using std::chrono::seconds;
   const seconds limit = std::max(std::chrono::floor<seconds>(std::min(lease, settings_.timeout)), seconds{1});
-  const auto turn = take_turn();
-  if (shared_->limit && *shared_->limit <= limit) return;
-  shared_->limit = limit;
+  const auto turn = lock_connection();
+  if (shared_connection_->limit && *shared_connection_->limit <= limit) return;
+  shared_connection_->limit = limit;
   guarded("open", [&] { connection().limit_transactions(limit); });
 }
 
 std::shared_ptr<void> Store::share_connection(std::shared_ptr<void> other) {
-  if (other == nullptr) return shared_;
-  shared_ = std::static_pointer_cast<SharedConnectionState>(std::move(other));
-  cursors_->session = 0;  // The next piece of work renews them.
-  return shared_;
+  if (other == nullptr) return shared_connection_;
+  shared_connection_ = std::static_pointer_cast<SharedConnectionState>(std::move(other));
+  scan_state_->session = 0;  // The next piece of work renews them.
+  return shared_connection_;
 }
 
 // After a failover the old primary still answers reads, so a connection with nothing to write would never notice. The
 // old connection is kept until there is a better one, since it still serves reads.
-void Store::follow_primary(Duration every) {
+void Store::reconnect_after_failover(Duration every) {
   const auto now = std::chrono::steady_clock::now();
-  if (settings_.mode == OpenMode::read_only || now < shared_->role_asked_at + every) return;
-  shared_->role_asked_at = now;
-  const bool was_read_only = std::exchange(shared_->is_read_only, connection().is_read_only());
-  if (!shared_->is_read_only) return;
+  if (settings_.mode == OpenMode::read_only || now < shared_connection_->read_only_checked_at + every) return;
+  shared_connection_->read_only_checked_at = now;
+  const bool was_read_only = std::exchange(shared_connection_->is_read_only, connection().is_read_only());
+  if (!shared_connection_->is_read_only) return;
   const auto say = [&](const std::string& what) {
     if (settings_.log) settings_.log(LogLevel::warning, "the server of '" + settings_.database + "' " + what);
   };
@@ -112,55 +114,57 @@ void Store::follow_primary(Duration every) {
     return;  // The address may lead nowhere while it moves.
   }
   open();
-  shared_->is_read_only = false;
+  shared_connection_->is_read_only = false;
   say("takes writes again, on a new connection");
 }
 
 // A relay that waits for work on a server that refuses its writes must not appear healthy.
 void Store::require_primary(const char* doing) {
   guarded(doing, [&] {
-    if (shared_->is_read_only) connection().require_writable();
+    if (shared_connection_->is_read_only) connection().require_writable();
   });
 }
 
-void Store::rethrow_with(const char* doing, const StorageError& error) const {
+void Store::rethrow_with_context(const char* doing, const StorageError& error) const {
   if (const auto* invalid = dynamic_cast<const InvalidEvent*>(&error)) throw InvalidEvent(*invalid);
   const std::string text = std::string(doing) + " on '" + settings_.database + "': " + error.what();
   if (const auto* server = dynamic_cast<const ServerError*>(&error); server != nullptr && server->traits().refuses_row)
-    throw backends::Refusal(error.code(), text);
+    throw backends::RowRefusedError(error.code(), text);
   throw StorageError(error.code(), text, error.schema_fault());
 }
 
 void Store::run_guarded(const char* doing, const Task& task) {
-  auto turn = take_turn();
-  const std::unique_ptr<Session>& session = shared_->session;
+  auto turn = lock_connection();
+  const std::unique_ptr<Session>& session = shared_connection_->session;
   const auto begun = std::chrono::steady_clock::now();
   bool reopened = false;
   for (int attempt = 1;; ++attempt) {
     try {
       if (session == nullptr || session->is_broken) open();
-      if (cursors_->session != shared_->sessions) renew_cursors();
-      const backends::WorkLevel level(task_nesting_depth_);
+      if (scan_state_->session != shared_connection_->session_generation) reset_scan_state();
+      const backends::NestingDepthGuard level(task_nesting_depth_);
       // A task that is already running must keep its connection.
       if (task_nesting_depth_ == 1)
-        follow_primary(std::string_view{doing} == kIdleWait && !shared_->is_read_only ? kAskRoleWhileIdle
-                                                                                      : kAskRoleEvery);
+        reconnect_after_failover(std::string_view{doing} == kIdleWaitOperationName && !shared_connection_->is_read_only
+                                     ? kIdleReadOnlyCheckInterval
+                                     : kReadOnlyCheckInterval);
       if (task_nesting_depth_ == 1) check_access(doing);
       connection().follow_clock();
       return task();
     } catch (const ServerError& error) {
       if (session != nullptr && needs_new_connection(error)) session->is_broken = true;
       const auto passed = std::chrono::steady_clock::now() - begun;
-      const bool again = error.code() == ErrorCode::busy
-                             ? attempt < kMostAttempts && passed < std::min<Duration>(kLongestBusy, settings_.timeout)
-                             : session != nullptr && session->is_broken && passed < settings_.timeout &&
-                                   !std::exchange(reopened, true);
-      if (!again) rethrow_with(doing, error);
-    } catch (const LostCommit&) {
+      const bool again =
+          error.code() == ErrorCode::busy
+              ? attempt < kMaxAttemptsWhenBusy && passed < std::min<Duration>(kMaxRetryTimeWhenBusy, settings_.timeout)
+              : session != nullptr && session->is_broken && passed < settings_.timeout &&
+                    !std::exchange(reopened, true);
+      if (!again) rethrow_with_context(doing, error);
+    } catch (const CommitOutcomeUnknown&) {
       if (session != nullptr) session->is_broken = true;
       throw;
     } catch (const StorageError& error) {
-      rethrow_with(doing, error);
+      rethrow_with_context(doing, error);
     }
     if (session != nullptr && session->is_broken) continue;
     turn.unlock();
@@ -201,8 +205,8 @@ void Store::run_transaction(const char* doing, const Task& task) {
 void Store::run_write(const char* doing, const Task& task) {
   try {
     run_transaction(doing, task);
-  } catch (const LostCommit& lost) {
-    rethrow_with(doing, lost.error);
+  } catch (const CommitOutcomeUnknown& lost) {
+    rethrow_with_context(doing, lost.error);
   }
 }
 
@@ -210,44 +214,44 @@ void Store::run_write(const char* doing, const Task& task) {
 Timestamp Store::now() {
   using std::chrono::steady_clock;
   if (settings_.clock != nullptr) return settings_.clock->now();
-  if (steady_clock::now() >= ask_time_again_) {
+  if (steady_clock::now() >= retry_server_time_at_) {
     try {
-      known_time_ = guarded("now", [&] { return connection().now(); });
-      known_time_at_ = steady_clock::now();
+      last_server_time_ = guarded("now", [&] { return connection().now(); });
+      last_server_time_read_at_ = steady_clock::now();
     } catch (const StorageError&) {
-      if (!known_time_) throw;
-      ask_time_again_ = steady_clock::now() + kNextTimeAfter;
+      if (!last_server_time_) throw;
+      retry_server_time_at_ = steady_clock::now() + kServerTimeRetryDelay;
     }
   }
-  return *known_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - known_time_at_);
+  return *last_server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - last_server_time_read_at_);
 }
 
 void Store::start_over() {
   scanner().start_over();
-  memory_.change_tokens.reset();
+  state_between_calls_.change_tokens.reset();
 }
 
 // Another store that shares the connection may consume the server's notification first. The next poll then finds the
 // work.
 bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   using std::chrono::nanoseconds;
-  Connection::Listening listening;
-  if (const auto turn = take_turn(); is_connected()) listening = connection().listening();
+  Connection::NotificationSource notification_source;
+  if (const auto turn = lock_connection(); is_connected()) notification_source = connection().notification_source();
   nanoseconds left = std::max<nanoseconds>(until - std::chrono::steady_clock::now(), nanoseconds{0});
-  if (listening.longest_sleep) left = std::min<nanoseconds>(left, *listening.longest_sleep);
+  if (notification_source.longest_sleep) left = std::min<nanoseconds>(left, *notification_source.longest_sleep);
   timespec span{};
   span.tv_sec = static_cast<decltype(span.tv_sec)>(left / std::chrono::seconds{1});
   span.tv_nsec = static_cast<decltype(span.tv_nsec)>((left % std::chrono::seconds{1}).count());
-  std::array<pollfd, 2> files{{{wake_file_.get(), POLLIN, 0}, {listening.socket, POLLIN, 0}}};
+  std::array<pollfd, 2> files{{{wake_eventfd_.get(), POLLIN, 0}, {notification_source.socket, POLLIN, 0}}};
   (void)::ppoll(files.data(), files.size(), &span, nullptr);  // After a signal, the caller merely looks early.
   eventfd_t count = 0;
-  return ::eventfd_read(wake_file_.get(), &count) == 0;
+  return ::eventfd_read(wake_eventfd_.get(), &count) == 0;
 }
 
 bool Store::refresh_change_tokens() {
-  ChangeTokens seen = watch().change_tokens();
+  ChangeTokens seen = new_work_detector().change_tokens();
   seen.table = table().change_token();
-  const std::optional<ChangeTokens> before = std::exchange(memory_.change_tokens, seen);
+  const std::optional<ChangeTokens> before = std::exchange(state_between_calls_.change_tokens, seen);
   return !before || seen.indicates_work_since(*before);
 }
 
@@ -256,7 +260,7 @@ bool Store::wait_for_work(Duration timeout) {
   for (;;) {
     require_primary("wait");
     const bool changed = read("wait", [&] {
-      if (timeout > Duration{0} && memory_.change_tokens) connection().listen();
+      if (timeout > Duration{0} && state_between_calls_.change_tokens) connection().listen();
       return refresh_change_tokens();
     });
     const auto now = std::chrono::steady_clock::now();
@@ -273,31 +277,32 @@ void Store::wait_for_commit(Duration timeout) {
 
 void Store::doze(Duration timeout) {
   const auto until = std::chrono::steady_clock::now() + timeout;
-  require_primary(kIdleWait);
-  guarded(kIdleWait, [&] { connection().listen(); });
+  require_primary(kIdleWaitOperationName);
+  guarded(kIdleWaitOperationName, [&] { connection().listen(); });
   (void)sleep_until(until);
 }
 
 // While a relay is idle, it makes no claims, whose sweeps would find late commits. A deep check from the very start of
 // the indexes replaces them. Like them, it runs less often when it is slow.
 bool Store::has_news() {
-  return read(kIdleWait, [&] {
+  return read(kIdleWaitOperationName, [&] {
     // No token changes when a due event stops waiting for a lock, or for an event that another relay delivers. So any
     // due event counts as a change.
     const auto check = [&] {
-      return refresh_change_tokens() || memory_.change_tokens->due != 0 || watch().has_other_changes();
+      return refresh_change_tokens() || state_between_calls_.change_tokens->due != 0 ||
+             new_work_detector().has_changes_beyond_tokens();
     };
-    if (!deep_check_pacer_.is_due()) return check();
-    deep_check_pacer_.begin();
-    scan_from_front(true);
+    if (!full_check_pacer_.is_due()) return check();
+    full_check_pacer_.begin();
+    set_scans_from_index_start(true);
     const bool has_changed = check();
-    scan_from_front(false);
+    set_scans_from_index_start(false);
     const std::int64_t late = table().late_change_token();
-    deep_check_pacer_.end();
-    return (std::exchange(memory_.late_change_token, late) != late && late != 0) || has_changed;
+    full_check_pacer_.end();
+    return (std::exchange(state_between_calls_.late_change_token, late) != late && late != 0) || has_changed;
   });
 }
 
-void Store::wake() noexcept { (void)::eventfd_write(wake_file_.get(), 1); }
+void Store::wake() noexcept { (void)::eventfd_write(wake_eventfd_.get(), 1); }
 
 }  // namespace waybill::remote

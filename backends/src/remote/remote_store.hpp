@@ -50,17 +50,17 @@ struct Settings {
 ///
 /// Stores on different threads may share their connection, so that a relay with many workers does not use up the
 /// server's connections. They take turns for each piece of work, and each keeps its own cursors. So connection() and
-/// table() may be used only within such work, or after take_turn(): at any other time another thread may use or replace
-/// them.
+/// table() may be used only within such work, or after lock_connection(): at any other time another thread may use or
+/// replace them.
 class Store : public backends::OpenStore {
  public:
   /// State that the store's operations keep between calls, even across a reconnect.
   struct StateBetweenCalls {
     /// Events whose settlement lost its COMMIT or timed out on a lock, and is not known to be recorded yet.
-    std::set<std::int64_t> settled_apart{};
-    std::int64_t newest_attempt{0};
-    std::int64_t trimmed_at{0};             ///< The value of newest_attempt at the last trim.
-    bool last_claim_was_exhaustive{false};  ///< The last claim saw everything and got fewer events than its limit.
+    std::set<std::int64_t> ids_to_settle_separately{};
+    std::int64_t newest_attempt_id{0};
+    std::int64_t attempt_id_at_last_trim{0};  ///< The value of newest_attempt_id at the last trim.
+    bool last_claim_was_exhaustive{false};    ///< The last claim saw everything and got fewer events than its limit.
     std::optional<ChangeTokens>
         change_tokens{};  ///< From the last claim or wait. If empty, the next wait ends at once.
     bool slow_replay_logged{false};
@@ -77,14 +77,14 @@ class Store : public backends::OpenStore {
             .default_attempts = default_attempts(settings_.table)};
   }
   [[nodiscard]] bool keeps_attempts() const noexcept { return settings_.attempts != 0; }
-  [[nodiscard]] StateBetweenCalls& memory() noexcept { return memory_; }
-  [[nodiscard]] Connection& connection() { return *shared_->session->connection; }
-  [[nodiscard]] ClaimScanner& scanner() { return cursors_->scanner; }
+  [[nodiscard]] StateBetweenCalls& state_between_calls() noexcept { return state_between_calls_; }
+  [[nodiscard]] Connection& connection() { return *shared_connection_->session->connection; }
+  [[nodiscard]] ClaimScanner& scanner() { return scan_state_->scanner; }
   /// Returns whether the claim index has retry_count as its third column.
-  [[nodiscard]] bool seed_index() const { return shared_->session->seed_index; }
-  backends::Table& table() override { return *shared_->session->table; }
+  [[nodiscard]] bool seed_index() const { return shared_connection_->session->seed_index; }
+  backends::Table& table() override { return *shared_connection_->session->table; }
   void start_over() override;
-  [[nodiscard]] NewWorkDetector& watch() { return cursors_->watch; }
+  [[nodiscard]] NewWorkDetector& new_work_detector() { return scan_state_->new_work_detector; }
   [[nodiscard]] Timestamp now();
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
@@ -101,7 +101,9 @@ class Store : public backends::OpenStore {
   void limit_transactions(Duration lease);
   [[nodiscard]] std::shared_ptr<void> share_connection(std::shared_ptr<void> other);
   /// While the result lives, no other store uses the connection.
-  [[nodiscard]] std::unique_lock<std::recursive_mutex> take_turn() { return std::unique_lock(shared_->turn); }
+  [[nodiscard]] std::unique_lock<std::recursive_mutex> lock_connection() {
+    return std::unique_lock(shared_connection_->connection_mutex);
+  }
 
   /// Is called in the transaction of each append.
   virtual void before_append(std::span<const NewEvent> /*events*/) {}
@@ -111,31 +113,32 @@ class Store : public backends::OpenStore {
   /// Returns whether the statement `count_backlog_by_index` is right for a table that has waybill's indexes.
   [[nodiscard]] virtual bool has_indexed_backlog(Statements& /*view*/) { return true; }
   /// Returns the statement that creates the index for replays, or nothing if that exists.
-  [[nodiscard]] virtual std::string_view missing_replay_index() = 0;
+  [[nodiscard]] virtual std::string_view missing_replay_index_ddl() = 0;
 
-  /// Like write(), but throws LostCommit if the COMMIT gets no answer, so that the caller can look up its outcome.
+  /// Like write(), but throws CommitOutcomeUnknown if the COMMIT gets no answer, so that the caller can look up its
+  /// outcome.
   template <class Work>
   auto transact(const char* doing, Work work) {
     return result_of(work, [&](const Task& task) { run_transaction(doing, task); });
   }
   /// Calls `check` to find out what became of a lost COMMIT. If that fails, the outcome is reported as unknown.
   template <class Check>
-  auto look_up(const char* doing, const LostCommit& lost, Check check) -> decltype(check()) {
+  auto resolve_unknown_commit(const char* doing, const CommitOutcomeUnknown& lost, Check check) -> decltype(check()) {
     try {
       return check();
-    } catch (const LostCommit&) {
-      rethrow_with(doing, lost.error);
+    } catch (const CommitOutcomeUnknown&) {
+      rethrow_with_context(doing, lost.error);
     } catch (const StorageError& error) {
       throw StorageError(ErrorCode::outcome_unknown, lost.error.what() + std::string("; then ") + error.what());
     }
   }
   /// Like write(), for work that is safe to repeat after a lost COMMIT, whether or not that took effect.
   template <class Work>
-  auto write_repeatable(const char* doing, Work work) {
+  auto write_idempotent(const char* doing, Work work) {
     try {
       return transact(doing, work);
-    } catch (const LostCommit& lost) {
-      return look_up(doing, lost, [&] { return transact(doing, work); });
+    } catch (const CommitOutcomeUnknown& lost) {
+      return resolve_unknown_commit(doing, lost, [&] { return transact(doing, work); });
     }
   }
 
@@ -143,8 +146,8 @@ class Store : public backends::OpenStore {
   explicit Store(Settings settings);
   /// Opens the store. The constructor of the derived class calls it last. Throws StorageError.
   void start();
-  /// Returns false after a reconnect has failed. The caller must hold the lock of take_turn().
-  [[nodiscard]] bool is_connected() const noexcept { return shared_->session != nullptr; }
+  /// Returns false after a reconnect has failed. The caller must hold the lock of lock_connection().
+  [[nodiscard]] bool is_connected() const noexcept { return shared_connection_->session != nullptr; }
 
  private:
   /// The state of one connection, which is rebuilt after it breaks.
@@ -155,21 +158,21 @@ class Store : public backends::OpenStore {
     bool seed_index;
     bool is_broken{false};
   };
-  /// What the stores have in common that share a connection. `turn` guards the other members.
+  /// What the stores have in common that share a connection. `connection_mutex` guards the other members.
   struct SharedConnectionState {
-    std::recursive_mutex turn;
+    std::recursive_mutex connection_mutex;
     std::unique_ptr<Session> session;
-    std::uint64_t sessions{0};                  ///< How many sessions have been opened so far.
+    std::uint64_t session_generation{0};        ///< How many sessions have been opened so far.
     std::optional<std::chrono::seconds> limit;  ///< See Connection::limit_transactions().
     bool is_read_only{false};                   ///< The server was read-only when it was last asked.
-    std::chrono::steady_clock::time_point role_asked_at{std::chrono::steady_clock::now()};
+    std::chrono::steady_clock::time_point read_only_checked_at{std::chrono::steady_clock::now()};
   };
   /// This store's own view of the events. It refers to one session, and must run no statement once that is gone.
-  struct Cursors {
-    explicit Cursors(const SharedConnectionState& shared);
-    std::uint64_t session;  ///< SharedConnectionState::sessions at that time.
+  struct ScanState {
+    explicit ScanState(const SharedConnectionState& shared);
+    std::uint64_t session;  ///< SharedConnectionState::session_generation at that time.
     ClaimScanner scanner;
-    NewWorkDetector watch;
+    NewWorkDetector new_work_detector;
   };
 
   [[nodiscard]] virtual std::unique_ptr<Connection> connect() = 0;
@@ -180,7 +183,7 @@ class Store : public backends::OpenStore {
   /// Is called before each piece of work. Throws StorageError if the server would show it wrong rows without an error.
   virtual void check_access(std::string_view /*doing*/) {}
   /// Makes scans begin at the very front of their indexes, or again where they usually do.
-  virtual void scan_from_front(bool /*does*/) {}
+  virtual void set_scans_from_index_start(bool /*does*/) {}
 
   /// Retries the task after failures that are known to have written nothing.
   void run_guarded(const char* doing, const Task& task) override;
@@ -188,27 +191,27 @@ class Store : public backends::OpenStore {
   void run_write(const char* doing, const Task& task) override;
   void run_transaction(const char* doing, const Task& task);
   void open();
-  void renew_cursors();
+  void reset_scan_state();
   [[nodiscard]] bool needs_new_connection(const ServerError& error);
-  void follow_primary(Duration every);
+  void reconnect_after_failover(Duration every);
   void require_primary(const char* doing);
   /// Reads the change tokens, and returns whether they indicate new work.
   bool refresh_change_tokens();
   /// Sleeps until then, or until the server sends something. Returns true if wake() was called.
   bool sleep_until(std::chrono::steady_clock::time_point until);
-  [[noreturn]] void rethrow_with(const char* doing, const StorageError& error) const;
+  [[noreturn]] void rethrow_with_context(const char* doing, const StorageError& error) const;
 
   Settings settings_;
-  std::shared_ptr<SharedConnectionState> shared_{std::make_shared<SharedConnectionState>()};
-  std::optional<Cursors> cursors_;
+  std::shared_ptr<SharedConnectionState> shared_connection_{std::make_shared<SharedConnectionState>()};
+  std::optional<ScanState> scan_state_;
   int task_nesting_depth_{0};  ///< The number of tasks that are running. A task may call the store again.
-  StateBetweenCalls memory_;
-  Pacer deep_check_pacer_{Pacing{10, Duration{0}, std::chrono::seconds{5}}, steady_time};
+  StateBetweenCalls state_between_calls_;
+  Pacer full_check_pacer_{Pacing{10, Duration{0}, std::chrono::seconds{5}}, steady_time};
   // The server's time at its last answer, from which now() extrapolates while the server is unreachable.
-  std::optional<Timestamp> known_time_;
-  std::chrono::steady_clock::time_point known_time_at_{};
-  std::chrono::steady_clock::time_point ask_time_again_{};
-  backends::FileDescriptor wake_file_;  ///< An eventfd, so that one call waits for wake() and for the server.
+  std::optional<Timestamp> last_server_time_;
+  std::chrono::steady_clock::time_point last_server_time_read_at_{};
+  std::chrono::steady_clock::time_point retry_server_time_at_{};
+  backends::FileDescriptor wake_eventfd_;  ///< An eventfd, so that one call waits for wake() and for the server.
 };
 
 }  // namespace waybill::remote

@@ -37,7 +37,7 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
  public:
   ServerAdoptedTable(Connection& connection, const TableModel& model, const Settings& settings)
       : AdoptedStore(
-            connection.statements().driver(), read_served_table(connection.statements(), model),
+            connection.statements().driver(), read_initialized_table(connection.statements(), model),
             {.writable = settings.mode != OpenMode::read_only, .log = settings.log, .clock = settings.clock.get()}),
         connection_(connection) {}
 
@@ -49,7 +49,7 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
     for (Finding& finding : connection_.writer_findings(upkeep())) findings.push_back(std::move(finding));
     return findings;
   }
-  bool shows_claims() const override { return table().shows_claims(); }
+  bool writes_back_claims() const override { return table().writes_back_claims(); }
 
   std::int64_t change_token() override {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
@@ -66,7 +66,7 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
   }
 
  private:
-  bool lock_note(const std::string& name, bool waits) override {
+  bool lock_metadata_entry(const std::string& name, bool waits) override {
     try {
       Statement& lock = rows().get(rows().text("adopted_lock_note"), nullptr,
                                    {{"unless_locked", waits ? "" : " SKIP LOCKED"}}, waits ? 1 : 0);

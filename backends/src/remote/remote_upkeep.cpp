@@ -13,8 +13,8 @@ namespace waybill::remote {
 namespace {
 
 /// Locks and returns the first finished events that may leave the table.
-std::vector<std::int64_t> removable(backends::Table& events, const backends::KeyBounds& keys, Timestamp before,
-                                    std::size_t limit) {
+std::vector<std::int64_t> lock_removable_events(backends::Table& events, const backends::KeyBounds& keys,
+                                                Timestamp before, std::size_t limit) {
   return still_unowed(events, integers(finished_within(events, "finished", keys, before, limit)));
 }
 
@@ -38,7 +38,8 @@ std::size_t purge_with_daily_counts(backends::Table& events, const backends::Rem
   if (scope.rest) archived = integers(statements.named("old_archived").add(before, limit));
   purge_rows(statements, backends::EventTable::archive, cursor, archived);
   if (archived.size() == limit || !scope.keys) return archived.size();
-  const std::vector<std::int64_t> finished = removable(events, *scope.keys, before, limit - archived.size());
+  const std::vector<std::int64_t> finished =
+      lock_removable_events(events, *scope.keys, before, limit - archived.size());
   purge_rows(statements, backends::EventTable::main, cursor, finished);
   return archived.size() + finished.size();
 }
@@ -54,13 +55,14 @@ std::size_t change_events(Store& store, const EventFilter& filter, backends::Cha
     const std::vector<std::int64_t> ids = store.table().to_change(filter, command_like(change), limit, ask);
     Statements& rows = store.rows();
     std::size_t count = 0;
-    if (change == Change::requeue) count = rows.run_for(rows.text("requeue_rows"), ids);
-    if (change == Change::cancel) count = rows.run_for(rows.text("cancel_rows"), ids, kept);
-    if (change == Change::set_due_time) count = rows.run_for(rows.text("set_due_rows"), ids, input.due);
+    if (change == Change::requeue) count = rows.run_for_ids(rows.text("requeue_rows"), ids);
+    if (change == Change::cancel) count = rows.run_for_ids(rows.text("cancel_rows"), ids, kept);
+    if (change == Change::set_due_time) count = rows.run_for_ids(rows.text("set_due_rows"), ids, input.due);
     if (change == Change::reschedule)
       backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
         // The statuses rise, so no event is counted again once it is pending.
-        for (const Status status : filter.statuses) count += rows.run_for(rows.text("reschedule_rows"), part, status);
+        for (const Status status : filter.statuses)
+          count += rows.run_for_ids(rows.text("reschedule_rows"), part, status);
       });
     store.table().show(ids);
     if (change != Change::requeue) backends::note_changed(store.table(), ids);
@@ -73,7 +75,7 @@ std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timest
                            backends::Priority /*priority*/) {
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
-    const std::vector<std::int64_t> ids = removable(store.table(), keys, before, limit);
+    const std::vector<std::int64_t> ids = lock_removable_events(store.table(), keys, before, limit);
     std::optional<Statements> wider = with_added_columns(statements, ids);
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
       note_gone(statements, part);

@@ -34,8 +34,8 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
 std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
   const backends::RollupCursor cursor = [&] { return lock_rollup_cursor(store.rows()); };
   // As after any success, the next wait ends at once only if an event is due.
-  if (std::optional<ChangeTokens>& tokens = store.memory().change_tokens) tokens->due = 0;
-  return store.write_repeatable("settle", [&] {
+  if (std::optional<ChangeTokens>& tokens = store.state_between_calls().change_tokens) tokens->due = 0;
+  return store.write_idempotent("settle", [&] {
     return backends::complete_rows(store.table(), store.rows().text("complete_rows"), events, purge ? cursor : nullptr);
   });
 }

@@ -13,16 +13,16 @@
 namespace waybill::remote {
 namespace {
 
-constexpr std::size_t kMostRows = 128;  // The most rows of one INSERT.
+constexpr std::size_t kMaxRowsPerStatement = 128;  // The most rows of one INSERT.
 // The bytes of all columns but payload and headers, at their widest in practice.
-constexpr std::size_t kRowOverhead = 4096;
-constexpr int kMostRounds = 16;
-constexpr std::string_view kRow =
+constexpr std::size_t kRowOverheadBytes = 4096;
+constexpr int kMaxRoundsWithoutProgress = 16;
+constexpr std::string_view kRowValuesSql =
     "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
-constexpr std::string_view kRowWithId =
+constexpr std::string_view kRowValuesWithIdSql =
     "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
 
-void add_row(Statement& rows, const NewEvent& event) {
+void bind_event_row(Statement& rows, const NewEvent& event) {
   if (event.id) rows.add_id(*event.id);
   rows.add(event.event_no, event.aggregate_type, event.aggregate_id, event.event_type);
   rows.add(event.event_version, event.event_source, event.publish_channel, event.topic);
@@ -33,11 +33,11 @@ void add_row(Statement& rows, const NewEvent& event) {
 }  // namespace
 
 std::size_t BatchWriter::bytes_of(const NewEvent& event) {
-  return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverhead;
+  return event.event_payload.size() + (event.event_headers ? event.event_headers->size() : 0) + kRowOverheadBytes;
 }
 
 BatchWriter::BatchWriter(backends::Batch& batch, std::size_t statement_bytes)
-    : events_(batch.events), statement_bytes_(statement_bytes), given_ids_(batch.given_ids) {
+    : events_(batch.events), max_statement_bytes_(statement_bytes), given_ids_(batch.given_ids) {
   given_ids_.resize(events_.size());
   std::unordered_map<std::string_view, std::size_t> seen;
   for (std::size_t index = 0; index < events_.size(); ++index)
@@ -49,26 +49,26 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
   results_.assign(events_.size(), AppendResult{});
   const std::vector<std::int64_t> earlier_ids = given_ids_;
   inserted_rows_.clear();
-  max_rows_per_insert_ = kMostRows;
+  max_rows_per_insert_ = kMaxRowsPerStatement;
   Rows missing = first_occurrences_;
   int rounds_without_progress = 0;
   for (bool is_first = true; !insert(statements, missing); is_first = false) {
     const std::size_t before = missing.size();
-    missing = compare(statements, missing, is_first ? "find_numbers" : "find_numbers_now");
+    missing = resolve_already_stored(statements, missing, is_first ? "find_numbers" : "find_numbers_now");
     delete_out_of_order_rows(statements, missing);
     // An archive or a purge may remove the colliding row between the INSERT and the look-up, but not many times in a
     // row.
     rounds_without_progress = missing.size() < before ? 0 : rounds_without_progress + 1;
-    if (rounds_without_progress > kMostRounds && events_[missing.front()].id)
+    if (rounds_without_progress > kMaxRoundsWithoutProgress && events_[missing.front()].id)
       backends::refuse_taken_id(events_[missing.front()]);
-    if (rounds_without_progress > kMostRounds)
+    if (rounds_without_progress > kMaxRoundsWithoutProgress)
       throw StorageError(ErrorCode::schema,
                          events_[missing.front()].event_no +
                              " collides with a row that has another number: the sequence of the ids is behind the "
                              "table, or another unique index refuses it; `waybill doctor` checks the sequence");
   }
   if (archive_in_use_) delete_archived_duplicates(statements, earlier_ids);
-  set_results_of_repeated(statements);
+  resolve_in_batch_duplicates(statements);
   return results_;
 }
 
@@ -105,7 +105,7 @@ void BatchWriter::delete_archived_duplicates(Statements& statements, const std::
   for (const std::size_t index : first_occurrences_)
     if (results_[index].status == AppendStatus::inserted) inserted.push_back(index);
   const std::vector<std::int64_t> new_ids = std::exchange(given_ids_, earlier_ids);
-  const Rows staying = compare(statements, inserted, "find_archived_numbers");
+  const Rows staying = resolve_already_stored(statements, inserted, "find_archived_numbers");
   for (const std::size_t index : staying) given_ids_[index] = new_ids[index];
   for (const std::size_t index : inserted)
     if (!std::binary_search(staying.begin(), staying.end(), index))
@@ -114,8 +114,8 @@ void BatchWriter::delete_archived_duplicates(Statements& statements, const std::
 
 BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& rows, std::string_view find) const {
   Stored stored;
-  for (std::size_t begin = 0; begin < rows.size(); begin += kMostRows) {
-    const auto part = std::span(rows).subspan(begin, std::min(kMostRows, rows.size() - begin));
+  for (std::size_t begin = 0; begin < rows.size(); begin += kMaxRowsPerStatement) {
+    const auto part = std::span(rows).subspan(begin, std::min(kMaxRowsPerStatement, rows.size() - begin));
     Statement& query = statements.named_list(find, part.size());
     query.add_list(part, [&](std::size_t index) { return std::string_view(events_[index].event_no); });
     for (const Query found(query); found->next();) {
@@ -127,7 +127,7 @@ BatchWriter::Stored BatchWriter::look_up(Statements& statements, const Rows& row
 }
 
 /// Sets the results of the rows whose numbers are stored already, and returns the other rows.
-BatchWriter::Rows BatchWriter::compare(Statements& statements, const Rows& rows, std::string_view find) {
+BatchWriter::Rows BatchWriter::resolve_already_stored(Statements& statements, const Rows& rows, std::string_view find) {
   const Stored stored = look_up(statements, rows, find);
   Rows missing;
   for (const std::size_t index : rows) {
@@ -147,24 +147,24 @@ void BatchWriter::set_result_from_stored(const Event& stored, std::size_t index)
 }
 
 /// Sets the results of the events whose number occurs earlier in the batch, by comparing them with the stored event.
-void BatchWriter::set_results_of_repeated(Statements& statements) {
+void BatchWriter::resolve_in_batch_duplicates(Statements& statements) {
   for (const std::size_t index : repeated_occurrences_) {
     const Rows one{index};
-    if (compare(statements, one, "find_numbers").empty()) continue;
-    if (compare(statements, one, "find_archived_numbers").empty()) continue;
-    (void)compare(statements, one, "find_numbers_now");
+    if (resolve_already_stored(statements, one, "find_numbers").empty()) continue;
+    if (resolve_already_stored(statements, one, "find_archived_numbers").empty()) continue;
+    (void)resolve_already_stored(statements, one, "find_numbers_now");
   }
 }
 
 /// Inserts the rows, and returns false as soon as one collides. The rows inserted until then stay, and a later
-/// compare() recognises them by their ids.
+/// resolve_already_stored() recognises them by their ids.
 bool BatchWriter::insert(Statements& statements, const Rows& rows) {
   for (std::size_t begin = 0; begin < rows.size();) {
     std::size_t count = 0;
     for (std::size_t bytes = 0; count < max_rows_per_insert_ && begin + count < rows.size(); ++count) {
       const NewEvent& event = events_[rows[begin + count]];
       bytes += bytes_of(event);
-      if (count > 0 && (bytes > statement_bytes_ || !event.id != !events_[rows[begin]].id)) break;
+      if (count > 0 && (bytes > max_statement_bytes_ || !event.id != !events_[rows[begin]].id)) break;
     }
     if (!insert_rows(statements, std::span(rows).subspan(begin, count))) return false;
     begin += count;
@@ -174,9 +174,9 @@ bool BatchWriter::insert(Statements& statements, const Rows& rows) {
 
 bool BatchWriter::insert_rows(Statements& statements, std::span<const std::size_t> rows) {
   Statement& statement = events_[rows.front()].id
-                             ? statements.get_rows(statements.text("append_with_id"), rows.size(), kRowWithId)
-                             : statements.get_rows(statements.text("append"), rows.size(), kRow);
-  for (const std::size_t index : rows) add_row(statement, events_[index]);
+                             ? statements.get_rows(statements.text("append_with_id"), rows.size(), kRowValuesWithIdSql)
+                             : statements.get_rows(statements.text("append"), rows.size(), kRowValuesSql);
+  for (const std::size_t index : rows) bind_event_row(statement, events_[index]);
   try {
     return run_insert(statements, statement, rows);
   } catch (const ServerError& error) {

@@ -52,15 +52,15 @@ class BatchWriter {
   [[nodiscard]] virtual bool run_insert(Statements& statements, Statement& insert,
                                         std::span<const std::size_t> rows) = 0;
 
-  [[nodiscard]] Rows compare(Statements& statements, const Rows& rows, std::string_view find);
+  [[nodiscard]] Rows resolve_already_stored(Statements& statements, const Rows& rows, std::string_view find);
   [[nodiscard]] bool insert(Statements& statements, const Rows& rows);
   [[nodiscard]] bool insert_rows(Statements& statements, std::span<const std::size_t> rows);
   void set_result_from_stored(const Event& stored, std::size_t index);
-  void set_results_of_repeated(Statements& statements);
+  void resolve_in_batch_duplicates(Statements& statements);
   void delete_out_of_order_rows(Statements& statements, Rows& missing);
   void delete_archived_duplicates(Statements& statements, const std::vector<std::int64_t>& earlier_ids);
 
-  std::size_t statement_bytes_;
+  std::size_t max_statement_bytes_;
   Rows first_occurrences_;              ///< For each event number, the first event of the batch that has it.
   Rows repeated_occurrences_;           ///< The events whose number occurs earlier in the batch.
   Rows inserted_rows_;                  ///< The rows that this run has inserted.

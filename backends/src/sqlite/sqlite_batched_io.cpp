@@ -15,30 +15,30 @@ namespace waybill::sqlite {
 /// An open database file or WAL. The underlying VFS's own file object follows it in the same allocation.
 struct alignas(8) BatchedIo::File : sqlite3_file {
   /// For larger pages, copying them again costs about as much as the calls that it saves.
-  static constexpr int kLargestPageAhead = 1024;
-  static constexpr int kReadAhead = 16 << 10;
-  static constexpr int kReadsInARow = 4;
+  static constexpr int kMaxPageBytesForReadAhead = 1024;
+  static constexpr int kReadAheadBytes = 16 << 10;
+  static constexpr int kSequentialReadsThreshold = 4;
 
   BatchedIo& io;
   bool is_wal;
   sqlite3_io_methods methods{};
-  std::unique_ptr<char[]> ahead{};
-  sqlite3_int64 ahead_at{0};
-  std::uint64_t ahead_epoch{0};
-  sqlite3_int64 last_read{0};
-  int reads_in_a_row{0};
+  std::unique_ptr<char[]> read_ahead_buffer{};
+  sqlite3_int64 read_ahead_offset{0};
+  std::uint64_t read_ahead_epoch{0};
+  sqlite3_int64 last_read_offset{0};
+  int sequential_read_count{0};
 
   static File& of(sqlite3_file* file) { return *static_cast<File*>(file); }
-  sqlite3_file* below() { return reinterpret_cast<sqlite3_file*>(this + 1); }
-  int flush() { return io.buffered_file_ == below() ? io.flush() : SQLITE_OK; }
+  sqlite3_file* underlying() { return reinterpret_cast<sqlite3_file*>(this + 1); }
+  int flush() { return io.buffered_file_ == underlying() ? io.flush() : SQLITE_OK; }
 
   // Forwards a call to the underlying file. A snapshot begins with a lock or with a read of the WAL's index, and its
   // data does not change while it lasts. So any call but a read or a write discards what was read ahead in both files.
   template <auto kMethod, class Result, class... Arguments>
   static Result forward(sqlite3_file* file, Arguments... arguments) {
-    sqlite3_file* below = of(file).below();
+    sqlite3_file* underlying = of(file).underlying();
     ++of(file).io.read_ahead_epoch_;
-    return (below->pMethods->*kMethod)(below, arguments...);
+    return (underlying->pMethods->*kMethod)(underlying, arguments...);
   }
 
   template <auto kMethod, class... Arguments>
@@ -49,34 +49,39 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
 
   template <auto kMethod, class Result, class... Arguments>
   static Result forward_vfs(sqlite3_vfs* vfs, Arguments... arguments) {
-    sqlite3_vfs* below = static_cast<BatchedIo*>(vfs->pAppData)->underlying_vfs_;
-    return (below->*kMethod)(below, arguments...);
+    sqlite3_vfs* underlying = static_cast<BatchedIo*>(vfs->pAppData)->underlying_vfs_;
+    return (underlying->*kMethod)(underlying, arguments...);
   }
 
   template <auto... kMethods>
-  void forward_all() {
-    ((below()->pMethods->*kMethods != nullptr ? void(methods.*kMethods = &forward<kMethods>) : void()), ...);
+  void forward_file_methods() {
+    ((underlying()->pMethods->*kMethods != nullptr ? void(methods.*kMethods = &forward<kMethods>) : void()), ...);
   }
 
   template <auto... kMethods>
-  static void forward_all_of(BatchedIo& io) {
+  static void forward_vfs_methods(BatchedIo& io) {
     ((io.underlying_vfs_->*kMethods != nullptr ? void(io.vfs_.*kMethods = &forward_vfs<kMethods>) : void()), ...);
   }
 
-  /// Returns whether `ahead` has these bytes. If more can't be read, as at the end or near a bad sector, it has not.
+  /// Returns whether `read_ahead_buffer` has these bytes. If more can't be read, as at the end or near a bad sector, it
+  /// has not.
   bool read_ahead(int size, sqlite3_int64 offset) {
-    if (size > kLargestPageAhead) return false;
-    const sqlite3_int64 step = offset - std::exchange(last_read, offset);
-    if (ahead_epoch == io.read_ahead_epoch_ && offset >= ahead_at && offset + size <= ahead_at + kReadAhead)
+    if (size > kMaxPageBytesForReadAhead) return false;
+    const sqlite3_int64 step = offset - std::exchange(last_read_offset, offset);
+    if (read_ahead_epoch == io.read_ahead_epoch_ && offset >= read_ahead_offset &&
+        offset + size <= read_ahead_offset + kReadAheadBytes)
       return true;
-    reads_in_a_row = step > 0 && step <= 8 * sqlite3_int64{size} ? std::min(reads_in_a_row + 1, kReadsInARow) : 0;
-    if (reads_in_a_row < kReadsInARow) return false;
-    if (ahead == nullptr) ahead.reset(new (std::nothrow) char[kReadAhead]);
+    sequential_read_count = step > 0 && step <= 8 * sqlite3_int64{size}
+                                ? std::min(sequential_read_count + 1, kSequentialReadsThreshold)
+                                : 0;
+    if (sequential_read_count < kSequentialReadsThreshold) return false;
+    if (read_ahead_buffer == nullptr) read_ahead_buffer.reset(new (std::nothrow) char[kReadAheadBytes]);
     const bool is_read =
-        ahead != nullptr && below()->pMethods->xRead(below(), ahead.get(), kReadAhead, offset) == SQLITE_OK;
-    ahead_at = offset;
-    ahead_epoch = is_read ? io.read_ahead_epoch_ : 0;
-    if (!is_read) reads_in_a_row = -kReadAhead / size;
+        read_ahead_buffer != nullptr &&
+        underlying()->pMethods->xRead(underlying(), read_ahead_buffer.get(), kReadAheadBytes, offset) == SQLITE_OK;
+    read_ahead_offset = offset;
+    read_ahead_epoch = is_read ? io.read_ahead_epoch_ : 0;
+    if (!is_read) sequential_read_count = -kReadAheadBytes / size;
     return is_read;
   }
 
@@ -84,8 +89,9 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     File& self = of(file);
     if (const int code = self.flush(); code != SQLITE_OK) return code;
     if (self.io.current_work_ == Work::commit || !self.read_ahead(size, offset))
-      return self.below()->pMethods->xRead(self.below(), bytes, size, offset);
-    std::memcpy(bytes, self.ahead.get() + (offset - self.ahead_at), static_cast<std::size_t>(size));
+      return self.underlying()->pMethods->xRead(self.underlying(), bytes, size, offset);
+    std::memcpy(bytes, self.read_ahead_buffer.get() + (offset - self.read_ahead_offset),
+                static_cast<std::size_t>(size));
     return SQLITE_OK;
   }
 
@@ -94,26 +100,28 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
   /// database.
   bool may_buffer_write() {
     if (is_wal) return io.current_work_ == Work::commit;
-    return io.current_work_ == Work::checkpoint && (io.buffered_byte_count_ != 0 || is_checkpoint_whole(below()));
+    return io.current_work_ == Work::checkpoint &&
+           (io.buffered_byte_count_ != 0 || will_checkpoint_all_frames(underlying()));
   }
 
   static int write(sqlite3_file* file, const void* bytes, int size, sqlite3_int64 offset) {
     File& self = of(file);
     BatchedIo& io = self.io;
-    self.ahead_epoch = 0;
-    const bool is_buffered = size <= kLongestWrite && self.may_buffer_write();
+    self.read_ahead_epoch = 0;
+    const bool is_buffered = size <= kMaxBufferedWriteBytes && self.may_buffer_write();
     if (!is_buffered || offset != io.buffered_offset_ + io.buffered_byte_count_ ||
-        io.buffered_byte_count_ + size > kLongestWrite)
+        io.buffered_byte_count_ + size > kMaxBufferedWriteBytes)
       if (const int code = io.flush(); code != SQLITE_OK) return code;
-    if (is_buffered && io.write_buffer_ == nullptr) io.write_buffer_.reset(new (std::nothrow) char[kLongestWrite]);
+    if (is_buffered && io.write_buffer_ == nullptr)
+      io.write_buffer_.reset(new (std::nothrow) char[kMaxBufferedWriteBytes]);
     // The second word of a frame's header is 0 unless the frame commits. All that follows it is written at once.
-    const bool commits =
-        self.is_wal && size == kFrameHead && std::memcmp(static_cast<const char*>(bytes) + 4, "\0\0\0", 4) != 0;
+    const bool commits = self.is_wal && size == kWalFrameHeaderBytes &&
+                         std::memcmp(static_cast<const char*>(bytes) + 4, "\0\0\0", 4) != 0;
     if (commits) io.current_work_ = Work::other;
     if (!is_buffered || io.write_buffer_ == nullptr)
-      return self.below()->pMethods->xWrite(self.below(), bytes, size, offset);
+      return self.underlying()->pMethods->xWrite(self.underlying(), bytes, size, offset);
     if (io.buffered_byte_count_ == 0) io.buffered_offset_ = offset;
-    io.buffered_file_ = self.below();
+    io.buffered_file_ = self.underlying();
     std::memcpy(io.write_buffer_.get() + io.buffered_byte_count_, bytes, static_cast<std::size_t>(size));
     io.buffered_byte_count_ += size;
     return commits ? io.flush() : SQLITE_OK;
@@ -128,30 +136,31 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
   }
 
   static int close(sqlite3_file* file) {
-    of(file).ahead.reset();
+    of(file).read_ahead_buffer.reset();
     return forward<&sqlite3_io_methods::xClose, int>(file);
   }
 
   static int open(sqlite3_vfs* vfs, const char* name, sqlite3_file* file, int flags, int* got) {
-    using M = sqlite3_io_methods;
+    using IoMethods = sqlite3_io_methods;
     BatchedIo& io = *static_cast<BatchedIo*>(vfs->pAppData);
     if ((flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) == 0)
       return io.underlying_vfs_->xOpen(io.underlying_vfs_, name, file, flags, got);
     File& self = *new (file) File{{nullptr}, io, (flags & SQLITE_OPEN_WAL) != 0};
-    self.below()->pMethods = nullptr;
-    const int code = io.underlying_vfs_->xOpen(io.underlying_vfs_, name, self.below(), flags, got);
-    if (self.below()->pMethods == nullptr) return code;
-    M& methods = self.methods;
-    methods.iVersion = std::min(self.below()->pMethods->iVersion, 2);  // Mapped pages would go past this layer.
+    self.underlying()->pMethods = nullptr;
+    const int code = io.underlying_vfs_->xOpen(io.underlying_vfs_, name, self.underlying(), flags, got);
+    if (self.underlying()->pMethods == nullptr) return code;
+    IoMethods& methods = self.methods;
+    methods.iVersion = std::min(self.underlying()->pMethods->iVersion, 2);  // Mapped pages would go past this layer.
     methods.xClose = &close;
     methods.xRead = &read;
     methods.xWrite = &write;
-    methods.xTruncate = &flush_and_forward<&M::xTruncate>;
-    methods.xSync = &flush_and_forward<&M::xSync>;
-    methods.xFileSize = &flush_and_forward<&M::xFileSize>;
-    self.forward_all<&M::xLock, &M::xUnlock, &M::xCheckReservedLock, &M::xFileControl, &M::xSectorSize,
-                     &M::xDeviceCharacteristics>();
-    if (methods.iVersion == 2) self.forward_all<&M::xShmMap, &M::xShmBarrier, &M::xShmUnmap>();
+    methods.xTruncate = &flush_and_forward<&IoMethods::xTruncate>;
+    methods.xSync = &flush_and_forward<&IoMethods::xSync>;
+    methods.xFileSize = &flush_and_forward<&IoMethods::xFileSize>;
+    self.forward_file_methods<&IoMethods::xLock, &IoMethods::xUnlock, &IoMethods::xCheckReservedLock,
+                              &IoMethods::xFileControl, &IoMethods::xSectorSize, &IoMethods::xDeviceCharacteristics>();
+    if (methods.iVersion == 2)
+      self.forward_file_methods<&IoMethods::xShmMap, &IoMethods::xShmBarrier, &IoMethods::xShmUnmap>();
     if (methods.xShmMap != nullptr) methods.xShmLock = &lock;
     self.pMethods = &methods;
     return code;
@@ -168,7 +177,7 @@ int BatchedIo::flush() noexcept {
 }
 
 std::unique_ptr<SQLite::Database> BatchedIo::open(const std::string& path, int flags) {
-  using V = sqlite3_vfs;
+  using Vfs = sqlite3_vfs;
   underlying_vfs_ = sqlite3_vfs_find(nullptr);
   const std::string name = "waybill-" + std::to_string(reinterpret_cast<std::uintptr_t>(this));
   vfs_.iVersion = std::min(underlying_vfs_->iVersion, 2);
@@ -177,16 +186,17 @@ std::unique_ptr<SQLite::Database> BatchedIo::open(const std::string& path, int f
   vfs_.zName = name.c_str();
   vfs_.pAppData = this;
   vfs_.xOpen = &File::open;
-  File::forward_all_of<&V::xDelete, &V::xAccess, &V::xFullPathname, &V::xDlOpen, &V::xDlError, &V::xDlSym, &V::xDlClose,
-                       &V::xRandomness, &V::xSleep, &V::xCurrentTime, &V::xGetLastError>(*this);
-  if (vfs_.iVersion == 2) File::forward_all_of<&V::xCurrentTimeInt64>(*this);
+  File::forward_vfs_methods<&Vfs::xDelete, &Vfs::xAccess, &Vfs::xFullPathname, &Vfs::xDlOpen, &Vfs::xDlError,
+                            &Vfs::xDlSym, &Vfs::xDlClose, &Vfs::xRandomness, &Vfs::xSleep, &Vfs::xCurrentTime,
+                            &Vfs::xGetLastError>(*this);
+  if (vfs_.iVersion == 2) File::forward_vfs_methods<&Vfs::xCurrentTimeInt64>(*this);
   // If it stayed in SQLite's list, it could become the application's default when that removes a VFS of its own.
-  const auto unlist = [this](V* vfs) {
+  const auto unlist = [this](Vfs* vfs) {
     sqlite3_vfs_unregister(vfs);
     vfs->zName = underlying_vfs_->zName;  // ATTACH and VACUUM look up this name for their files.
   };
   sqlite3_vfs_register(&vfs_, 0);
-  const std::unique_ptr<V, decltype(unlist)> listed(&vfs_, unlist);
+  const std::unique_ptr<Vfs, decltype(unlist)> listed(&vfs_, unlist);
   return std::make_unique<SQLite::Database>(path, flags, 0, name);
 }
 

@@ -43,7 +43,7 @@ class BatchedIo {
 
  private:
   struct File;
-  static constexpr int kLongestWrite = 64 << 10;  ///< SQLite's largest page. A VFS need not take more at once.
+  static constexpr int kMaxBufferedWriteBytes = 64 << 10;  ///< SQLite's largest page. A VFS need not take more at once.
 
   [[nodiscard]] int flush() noexcept;
 

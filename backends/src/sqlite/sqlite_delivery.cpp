@@ -45,7 +45,7 @@ void make_wal_room(Store& store, std::uint64_t incoming, int& restarts_left) {
   store.write("append", [&] { add_to_counter(store.rows(), "wal_restarts", 1); });
 }
 
-std::vector<AppendResult> append_within_bounds(Store& store, backends::Batch& batch) {
+std::vector<AppendResult> append_within_max_bytes(Store& store, backends::Batch& batch) {
   constexpr int kFewest = 3;
   constexpr Duration kLongest = std::chrono::seconds{1};
   const std::uint64_t wal_need = wal_bytes_needed(batch.events);
@@ -93,7 +93,7 @@ bool free_disk_for(Store& store, std::span<const NewEvent> events) {
     const auto largest = DiskShare(store.connection().real_path()).largest_file();
     return can_shrink(store) && static_cast<std::int64_t>(wal_bytes_needed(events)) < largest;
   };
-  return store.take_out_of_room() && store.guarded("append", can_help) && purge_for_room(store);
+  return store.consume_disk_full_flag() && store.guarded("append", can_help) && purge_for_room(store);
 }
 
 void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
@@ -102,35 +102,35 @@ void record_attempt(Store& store, const Settlement& settlement, Timestamp now) {
   row.add(settlement.token.id, store.table().traits().name, now, to_string(settlement.command), settlement.route);
   row.add(settlement.took.count(), reason).run();
   const std::int64_t newest = row.inserted_id();
-  if (newest % backends::kTrimEvery == 0 && newest > store.options().attempts)
+  if (newest % backends::kAttemptsBetweenTrims == 0 && newest > store.options().attempts)
     store.rows().get(queries::trim_attempts).add(newest - store.options().attempts).run();
 }
 
 /// Returns whether claims may stay unsynced: a power cut that loses one also ends its owner. They may not where the
 /// claim's time is a replay position, which subscribers remember.
-bool may_lose_claims(Store& store) {
+bool may_leave_claims_unsynced(Store& store) {
   return store.options().profile == SqliteProfile::device &&
          store.guarded("claim", [&] { return !has_index(store.connection().statements(), "idx_outbox_published"); });
 }
 
 /// Returns true if producers write the very rows that are claimed, so that no search has to register them.
-bool is_written_directly(Store& store) { return store.table().traits().other_writers; }
+bool producers_write_claimed_rows(Store& store) { return store.table().traits().has_external_writers; }
 
 /// Decides whether a commit is synced at once. A single success may wait for the next commit's sync, provided that the
 /// previous success is on disk. A power cut then repeats at most one event.
 Sync sync_mode_for(Store& store, std::span<const Settlement> settlements) {
-  if (settlements.size() > 1 || !may_lose_claims(store)) return Sync::now;
+  if (settlements.size() > 1 || !may_leave_claims_unsynced(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
   const Settlement& lone = settlements.front();
-  const bool may_defer_sync = lone.command == Command::succeed && is_written_directly(store) &&
+  const bool may_defer_sync = lone.command == Command::succeed && producers_write_claimed_rows(store) &&
                               lone.token.id > store.session().deferred.newest_id_at_unsynced_settlement;
   return may_defer_sync ? Sync::later : Sync::now;
 }
 
 /// Runs `work`, which records these settlements, in one write transaction.
 template <class Work>
-auto write_delivery(Store& store, Purpose purpose, const char* doing, std::span<const Settlement> settlements,
-                    Work work) {
+auto in_delivery_transaction(Store& store, Purpose purpose, const char* doing, std::span<const Settlement> settlements,
+                             Work work) {
   const Sync sync = sync_mode_for(store, settlements);
   auto result = store.write_for(purpose, doing, work, sync);
   if (sync == Sync::later && !settlements.empty())
@@ -172,7 +172,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   return SettleStatus::applied;
 }
 
-bool record_successes_in_one_update(Store& store, backends::SettleRun run, Timestamp now) {
+bool record_successes_in_one_update(Store& store, backends::SettlementPointers run, Timestamp now) {
   const Token& token = run.front()->token;
   Statement& rows = store.rows().get(update_for(store.rows(), queries::settle_succeed_rows, run.size()));
   if (rows.add_list(run, backends::event_id_of_settlement).add(token.version, token.owner, now).run() != run.size())
@@ -181,7 +181,7 @@ bool record_successes_in_one_update(Store& store, backends::SettleRun run, Times
   return true;
 }
 
-std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement> settlements, Batching rows) {
+std::vector<SettleStatus> settle_in_transaction(Store& store, std::span<const Settlement> settlements, Batching rows) {
   store.reserve().expect_rows(settlements.size());
   const Timestamp time = store.now();
   const auto longest = [](const Settlement& one) -> std::size_t {
@@ -192,7 +192,7 @@ std::vector<SettleStatus> settle_within(Store& store, std::span<const Settlement
         return run.size() > 1 ? record_successes_in_one_update(store, run, time)
                               : settle_one(store, *run.front(), time) == SettleStatus::applied;
       });
-  store.table().show_settled(settlements, statuses);
+  store.table().write_back_settled(settlements, statuses);
   return statuses;
 }
 
@@ -217,22 +217,23 @@ void resolve_text_blob_duplicates(Store& store, ClaimResult& claimed) {
 /// Returns true if nothing can become claimable without a commit. Searches and sweeps would have to run again.
 bool needs_commit_for_new_work(Store& store, const ClaimResult& claimed) {
   return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
-         is_written_directly(store) && !store.scanner().has_passed_rows() &&
+         producers_write_claimed_rows(store) && !store.scanner().has_passed_rows() &&
          !first_integer(store.rows().get(queries::expired).add(Timestamp::max(), 1));
 }
 
-ClaimResult claim_within(Store& store, const ClaimRequest& request) {
-  store.scanner().set_rows_to_skip(store.passed_rows());
-  const bool writes = !(request.probe && request.limit == 1 && is_written_directly(store) && may_lose_claims(store));
+ClaimResult claim_in_transaction(Store& store, const ClaimRequest& request) {
+  store.scanner().set_rows_to_skip(store.refused_row_state());
+  const bool writes =
+      !(request.probe && request.limit == 1 && producers_write_claimed_rows(store) && may_leave_claims_unsynced(store));
   // Nobody else can commit while we hold the write lock: what comes after this is new.
   const std::int64_t version = store.connection().data_version();
-  const bool has_foreign_commit = version != store.session().seen_version;
+  const bool has_foreign_commit = version != store.session().data_version_at_last_claim;
   if (has_foreign_commit) store.table().note_commit();
   if (has_foreign_commit) store.scanner().note_commit();
   ClaimResult result = store.table().claim(request, [&] {
     // The changes are counted only here, to include the rows that an adopted table has just registered.
     const int changes = sqlite3_total_changes(store.connection().handle());
-    if (std::exchange(store.session().seen_changes, changes) != changes || has_foreign_commit)
+    if (std::exchange(store.session().total_changes_at_last_claim, changes) != changes || has_foreign_commit)
       store.scanner().note_change();
     return store.scanner().claim(request, store.now(), writes);
   });
@@ -240,10 +241,10 @@ ClaimResult claim_within(Store& store, const ClaimRequest& request) {
     store.session().deferred.probe = DeferredWrites::Probe{token_of(result.events.front()), result.events.front()};
     store.scanner().hint(result.events.front().id);
   }
-  if (is_written_directly(store)) resolve_text_blob_duplicates(store, result);
+  if (producers_write_claimed_rows(store)) resolve_text_blob_duplicates(store, result);
   backends::queue_unoffered_claimed_events(store.table(), result.events);
   result.at_rest = needs_commit_for_new_work(store, result);
-  store.session().seen_version = version;
+  store.session().data_version_at_last_claim = version;
   return result;
 }
 
@@ -278,7 +279,7 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
     try {
       if (bounds.any()) checkpoint_for_disk(store);
       auto results = bounds.max_bytes != 0
-                         ? append_within_bounds(store, batch)
+                         ? append_within_max_bytes(store, batch)
                          : store.write_for(Purpose::append, "append", [&] { return store.table().append(batch); });
       store.session().changed = true;
       return results;
@@ -290,7 +291,8 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
 
 std::size_t room_for_events(Store& store, std::size_t payload_bytes) {
   if (!store.guarded("append", [&] { return store.bounds().any(); })) return SIZE_MAX;
-  return store.read("append", [&] { return room_within(store.table().upkeep(), store.bounds(), payload_bytes); });
+  return store.read("append",
+                    [&] { return event_capacity_left(store.table().upkeep(), store.bounds(), payload_bytes); });
 }
 
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {
@@ -300,7 +302,8 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   const std::size_t room = store.guarded("claim", [&] { return store.session().claim_limit_on_full_disk; });
   const std::size_t fitted = store.fitting(std::min(request.limit, room), purge_for_room, [&](std::size_t most) {
     part.limit = most;
-    result = write_delivery(store, Purpose::change, "claim", {}, [&] { return claim_within(store, part); });
+    result =
+        in_delivery_transaction(store, Purpose::change, "claim", {}, [&] { return claim_in_transaction(store, part); });
   });
   store.session().claim_limit_on_full_disk = fitted < request.limit ? fitted + fitted / 4 + 1 : SIZE_MAX;
   store.session().changed = false;
@@ -311,7 +314,8 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   if (settlements.empty()) return {};
   auto statuses = settle_in_parts_that_fit(store, settlements, [&](std::span<const Settlement> part) {
     return backends::settle_with_fallback([&](Batching rows) {
-      return write_delivery(store, Purpose::settle, "settle", part, [&] { return settle_within(store, part, rows); });
+      return in_delivery_transaction(store, Purpose::settle, "settle", part,
+                                     [&] { return settle_in_transaction(store, part, rows); });
     });
   });
   store.session().changed = true;
@@ -332,15 +336,15 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   ExchangeResult result;
   try {
     result = backends::settle_with_fallback([&](Batching rows) {
-      return write_delivery(store, Purpose::change, "exchange", settlements, [&] {
+      return in_delivery_transaction(store, Purpose::change, "exchange", settlements, [&] {
         ExchangeResult both;
-        both.settled = settle_within(store, settlements, rows);
-        both.claimed = claim_within(store, request);
+        both.settled = settle_in_transaction(store, settlements, rows);
+        both.claimed = claim_in_transaction(store, request);
         return both;
       });
     });
   } catch (const StorageError& error) {
-    if (error.code() != ErrorCode::full || !store.take_out_of_room()) throw;
+    if (error.code() != ErrorCode::full || !store.consume_disk_full_flag()) throw;
     return apart();
   }
   store.session().changed = false;
@@ -356,7 +360,7 @@ std::vector<SettleStatus> complete_events(Store& store, std::span<const Completi
     // When to sync depends only on whether this is one success, and of which event.
     const std::vector<Settlement> successes(std::min<std::size_t>(part.size(), 2),
                                             {{part.front().id, 0, {}}, Command::succeed, std::nullopt, {}});
-    return write_delivery(store, Purpose::settle, "settle", successes, [&] {
+    return in_delivery_transaction(store, Purpose::settle, "settle", successes, [&] {
       store.reserve().expect_rows(part.size());
       return backends::complete_rows(store.table(), update_for(store.rows(), queries::complete_rows, part.size()), part,
                                      purge ? backends::RollupCursor(rollup_cursor) : nullptr);

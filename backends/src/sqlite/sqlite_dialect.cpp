@@ -12,8 +12,8 @@ namespace waybill::sqlite {
 namespace {
 
 using backends::contains;
-using backends::letter_sql;
-using backends::RawKind;
+using backends::RawValueTag;
+using backends::tag_sql_literal;
 
 /// A column of any type may hold a time in any format.
 class SqliteColumnTimes final : public backends::ColumnTimes {
@@ -36,12 +36,13 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
     std::string samples;
     for (const Column* one : columns_in_same_format(name)) {
       if (in_row) samples += ", " + dialect_.in_row(*one);
-      samples += ", (SELECT sample FROM (SELECT " + dialect_.quoted(one->name) + " AS sample FROM " + source_ +
-                 " LIMIT 32) WHERE sample NOT IN (0, '', '0'))";
+      samples += ", (SELECT sample FROM (SELECT " + dialect_.quoted(one->name) + " AS sample FROM " +
+                 quoted_table_name_ + " LIMIT 32) WHERE sample NOT IN (0, '', '0'))";
     }
     const std::string fresh = "waybill_time_like(" + value + ", " + zone_literal() +
-                              (holds_counts(column(name)) ? ", 1" : ", 0") + (is_ours_ ? "" : samples) + ")";
-    if (!in_row || name != "next_retry_time" || is_ours_) return fresh;
+                              (holds_epoch_numbers(column(name)) ? ", 1" : ", 0") +
+                              (uses_waybill_format_ ? "" : samples) + ")";
+    if (!in_row || name != "next_retry_time" || uses_waybill_format_) return fresh;
     // The producer's due time keeps its spelling. Claims treat a time before 1970 as 1.
     return "CASE WHEN " + is_unreadable(name) + " OR max(" + read(name) + ", 1) = " + value + " THEN " +
            dialect_.in_row(column(name)) + " ELSE " + fresh + " END";
@@ -54,7 +55,7 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
   }
 
  private:
-  bool is_zoneless(const Column& column) const override { return !holds_counts(column); }
+  bool is_zoneless(const Column& column) const override { return !holds_epoch_numbers(column); }
   std::string assumed_zone() const override {
     return "times that name no zone are read as UTC; if its writers use local time, name their zone with time_zone";
   }
@@ -66,9 +67,9 @@ class SqliteDialect final : public backends::Dialect {
   const Traits& traits() const noexcept override {
     static constexpr Traits kTraits{
         .now = "?1",
-        .null_time = "CAST(NULL AS TEXT)",
+        .null_time_sql = "CAST(NULL AS TEXT)",
         .integer_type = "INTEGER",
-        .flawed_status = "1",  // The row is in progress, but has no lease.
+        .invalid_row_status_sql = "1",  // The row is in progress, but has no lease.
         .primary_index = "",
         .trigger_advice = "run `waybill init`; a migration that rebuilds a table drops its triggers",
         .trigger_check_interval = std::chrono::seconds{0},  // An idle relay would not look again.
@@ -91,28 +92,28 @@ class SqliteDialect final : public backends::Dialect {
   std::string literal(const Column& /*column*/, const std::string& value, bool is_text) const override {
     return is_text ? "'" + value + "'" : value;
   }
-  std::string filter_on(const backends::TableFacts& /*facts*/, const std::string& filter) const override {
+  std::string normalized_filter_sql(const backends::TableFacts& /*facts*/, const std::string& filter) const override {
     return filter;
   }
   std::string text_from_hex(const std::string& digits) const override { return text_of("X'" + digits + "'"); }
 
-  std::string joined(const std::string& a, const std::string& b) const override { return a + " || " + b; }
+  std::string concat_sql(const std::string& a, const std::string& b) const override { return a + " || " + b; }
   std::string text_of(const std::string& value) const override { return "CAST(" + value + " AS TEXT)"; }
   std::string hex_of(const std::string& text) const override {
     return "CASE WHEN " + text + " IS NOT NULL THEN HEX(" + text + ") END";
   }
   std::string as_comparable_text(const std::string& text) const override { return text; }
-  std::string clipped(const std::string& text) const override { return text; }
+  std::string truncated_text_sql(const std::string& text) const override { return text; }
   std::string fingerprint(const std::string& front, const std::vector<const Column*>& columns) const override {
     std::string text = front;
     for (const Column* column : columns) text += " || ' ' || waybill_hash(" + in_row(*column) + ")";
     return text;
   }
 
-  bool may_hold_bytes(const Column& column) const override { return column.computed.empty(); }
-  bool may_exceed_kept_length(const Column& /*column*/) const override { return false; }
+  bool may_hold_bytes(const Column& column) const override { return column.json_value_sql.empty(); }
+  bool may_exceed_delivery_length(const Column& /*column*/) const override { return false; }
   bool can_read_text_in_update(const Column& /*column*/) const override { return true; }
-  std::string is_utf8(const Column& column) const override {
+  std::string valid_utf8_condition(const Column& column) const override {
     const std::string value = in_row(column);
     return "(typeof(" + value + ") <> 'blob' OR waybill_is_utf8(" + value + "))";
   }
@@ -129,13 +130,13 @@ class SqliteDialect final : public backends::Dialect {
   }
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const std::string value = in_row(column);
-    return front + " || CASE typeof(" + value + ") WHEN 'null' THEN " + letter_sql(RawKind::null) +
-           " WHEN 'blob' THEN " + letter_sql(RawKind::hex_bytes) + " || HEX(" + value + ") ELSE " +
-           letter_sql(RawKind::text) + " || " + value + " END";
+    return front + " || CASE typeof(" + value + ") WHEN 'null' THEN " + tag_sql_literal(RawValueTag::null) +
+           " WHEN 'blob' THEN " + tag_sql_literal(RawValueTag::hex_bytes) + " || HEX(" + value + ") ELSE " +
+           tag_sql_literal(RawValueTag::text) + " || " + value + " END";
   }
-  std::string text_at(const Column& column, const detail::JsonPath& path) const override {
+  std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const override {
     const std::string text = text_of(in_row(column));
-    const std::string where = backends::path_literal(path);
+    const std::string where = backends::json_path_sql_literal(path);
     return "CASE WHEN JSON_VALID(" + text + ") THEN CASE WHEN JSON_TYPE(" + text + ", " + where +
            ") IN ('text', 'null') THEN " + text + " ->> " + where + " ELSE " + text + " -> " + where + " END END";
   }
@@ -144,7 +145,7 @@ class SqliteDialect final : public backends::Dialect {
   }
   std::string as_parameter(const Column& column) const override { return in_row(column); }
   // A primary key may be NULL or of any type.
-  std::string is_key(const Column& column, bool is_id) const override {
+  std::string valid_key_part_condition(const Column& column, bool is_id) const override {
     return "typeof(" + in_row(column) + (is_id ? ") = 'integer'" : ") <> 'null'");
   }
   std::unique_ptr<const backends::ColumnTimes> times_of(backends::Statements& statements, const TableModel& model,
@@ -154,18 +155,20 @@ class SqliteDialect final : public backends::Dialect {
   // Claims look from 1970 on.
   std::string claimable_time(const std::string& due) const override { return "max(" + due + ", 1)"; }
 
-  std::string fitting(const Column& /*column*/, const std::string& value) const override { return value; }
-  std::string bounded(const Column& /*column*/, const std::string& count) const override { return count; }
+  std::string fit_text_to_column_sql(const Column& /*column*/, const std::string& value) const override {
+    return value;
+  }
+  std::string capped_count_sql(const Column& /*column*/, const std::string& count) const override { return count; }
   std::string placeholder(const Column& /*column*/) const override { return "?"; }
-  std::string unless_taken(const Column& column) const override {
+  std::string skip_duplicate_clause(const Column& column) const override {
     return " ON CONFLICT (" + quoted(column.name) + ") DO NOTHING";
   }
 
-  std::string by_index(const std::string& name) const override {
+  std::string index_hint_clause(const std::string& name) const override {
     return name.empty() ? "" : " INDEXED BY " + quoted(name);
   }
-  std::string unindexed(const std::string& condition) const override { return "+" + condition; }
-  std::string beside_key(const std::string& condition) const override { return condition; }
+  std::string status_condition_no_index(const std::string& condition) const override { return "+" + condition; }
+  std::string key_lookup_extra_condition(const std::string& condition) const override { return condition; }
   bool is_searchable(std::string_view field, const Column& column) const override {
     return !contains(column.type, "blob") &&
            (field == "event_no" || field == "aggregate_type" || field == "event_type" || field == "trace_id");
@@ -174,12 +177,12 @@ class SqliteDialect final : public backends::Dialect {
   std::string bytes_parameter(std::string_view bytes) const override { return std::string(bytes); }
 
   // A column of the type TEXT keeps bytes too. One without an affinity tells 7 from '7', so its copy must.
-  Column copy_of(const Column& column, bool calculates) const override {
+  Column copy_column_for(const Column& column, bool calculates) const override {
     const bool has_affinity = !column.type.empty() && column.type != "any" && !contains(column.type, "blob");
     const std::string type = calculates || !has_affinity ? (column.type == "any" ? "" : column.type) : "text";
     return {.name = column.name, .type = type, .collation = {}, .definition = type};
   }
-  std::string indexed(const Column& copy) const override { return quoted(copy.name); }
+  std::string index_column_sql(const Column& copy) const override { return quoted(copy.name); }
   // The sign takes the value's affinity away. Otherwise the copy would be converted, and its index be useless.
   std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     return copy.type == "text" ? "+" + value : value;

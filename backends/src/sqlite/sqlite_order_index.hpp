@@ -20,39 +20,41 @@ class OrderIndex {
   [[nodiscard]] bool is_missing(Ordering ordering, bool may_defer) {
     if (ordering == Ordering::aggregate && known_index_ != KnownIndex::whole && (!may_defer || is_file_large()))
       ask_for_whole();
-    return wants_whole_index_ || (ordering == Ordering::aggregate && known_index_ == KnownIndex::none);
+    return wants_full_index_ || (ordering == Ordering::aggregate && known_index_ == KnownIndex::none);
   }
   /// Call it in a write transaction, and note_created() after its commit. The whole index is never dropped, because
   /// a relay of an earlier release relies on it once it has seen it.
   void create() {
-    wants_whole_index_ = wants_whole_index_ || has_index(statements_, kWhole);
-    if (!wants_whole_index_) return ensure_index(statements_, kHeld, sql::sqlite::held_index);
-    ensure_index(statements_, kWhole, sql::sqlite::order_index);
-    if (has_index(statements_, kHeld)) statements_.get(sql::sqlite::forget_held_index).run();
+    wants_full_index_ = wants_full_index_ || has_index(statements_, kFullIndexName);
+    if (!wants_full_index_) return ensure_index(statements_, kPartialIndexName, sql::sqlite::held_index);
+    ensure_index(statements_, kFullIndexName, sql::sqlite::order_index);
+    if (has_index(statements_, kPartialIndexName)) statements_.get(sql::sqlite::forget_held_index).run();
   }
   void note_created() noexcept {
-    known_index_ = std::exchange(wants_whole_index_, false) ? KnownIndex::whole : KnownIndex::held;
+    known_index_ = std::exchange(wants_full_index_, false) ? KnownIndex::whole : KnownIndex::held;
   }
-  void ask_for_whole() noexcept { wants_whole_index_ = true; }
+  void ask_for_whole() noexcept { wants_full_index_ = true; }
 
   /// Call it in the claim's transaction, since another connection may have replaced the index.
   [[nodiscard]] bool is_whole() {
     if (known_index_ == KnownIndex::whole) return true;
-    if (!has_index(statements_, kWhole)) return false;
+    if (!has_index(statements_, kFullIndexName)) return false;
     ask_for_whole();
     return true;
   }
-  [[nodiscard]] bool is_deferred() { return has_index(statements_, kHeld) && !has_index(statements_, kWhole); }
+  [[nodiscard]] bool is_deferred() {
+    return has_index(statements_, kPartialIndexName) && !has_index(statements_, kFullIndexName);
+  }
   /// If the file has grown too large to defer the whole index any longer, makes the next claim create it and returns
   /// true.
-  [[nodiscard]] bool ask_if_overdue() {
+  [[nodiscard]] bool request_full_index_if_overdue() {
     if (known_index_ != KnownIndex::whole && is_file_large() && is_deferred()) ask_for_whole();
-    return wants_whole_index_;
+    return wants_full_index_;
   }
 
  private:
-  static constexpr std::string_view kWhole = "idx_outbox_order";
-  static constexpr std::string_view kHeld = "idx_outbox_held";
+  static constexpr std::string_view kFullIndexName = "idx_outbox_order";
+  static constexpr std::string_view kPartialIndexName = "idx_outbox_held";
   /// Creating an index reads the whole table, and the application can't write meanwhile. This bounds that time.
   static constexpr std::int64_t kMaxPagesToIndex = 131'072;
   enum class KnownIndex { none, held, whole };
@@ -61,7 +63,7 @@ class OrderIndex {
 
   Statements& statements_;
   KnownIndex known_index_{KnownIndex::none};
-  bool wants_whole_index_{false};
+  bool wants_full_index_{false};
 };
 
 }  // namespace waybill::sqlite

@@ -13,11 +13,11 @@ namespace {
 
 using Millis = std::chrono::milliseconds;
 
-constexpr int kPausePerWork = 2;      // Others need over a third of the time, as they sleep through a pause's start.
-constexpr Millis kSharedStretch{25};  // The work between pauses while another program commits.
-constexpr Millis kQuietStretch{100};  // The same if it only has the file open.
-constexpr Millis kSharingLasts{300};
-constexpr Millis kTimeToWake{10};  // The time that a sleeping process needs to wake on a busy machine.
+constexpr int kPauseToWorkRatio = 2;  // Others need over a third of the time, as they sleep through a pause's start.
+constexpr Millis kMaxLockTimeWithOtherWriter{25};  // The work between pauses while another program commits.
+constexpr Millis kMaxLockTimeWithIdlePeer{100};    // The same if it only has the file open.
+constexpr Millis kOtherWriterActiveTime{300};
+constexpr Millis kProcessWakeUpMargin{10};  // The time that a sleeping process needs to wake on a busy machine.
 
 /// Returns the longest sleep of sqliteDefaultBusyCallback after it has waited so long.
 Pace::Time busy_handler_sleep_after(Pace::Time waited) {
@@ -30,23 +30,25 @@ Pace::Time busy_handler_sleep_after(Pace::Time waited) {
 Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared) {
   const Time free_from =
       lock_released_at_ >= lock_taken_at_ ? lock_released_at_ : now;  // The holder may not have reported yet, or died.
-  lock_time_without_pause_ += free_from - lock_taken_at_ - (now - free_from) / kPausePerWork;
-  if (has_uncounted_commits(commits)) sharing_until_ = std::max(now, work_started_at_) + kSharingLasts;
-  commits_ = std::uint64_t{commits} + 1;
+  lock_time_without_pause_ += free_from - lock_taken_at_ - (now - free_from) / kPauseToWorkRatio;
+  if (has_uncounted_commits(commits))
+    other_writer_active_until_ = std::max(now, work_started_at_) + kOtherWriterActiveTime;
+  expected_commit_count_ = std::uint64_t{commits} + 1;
   lock_taken_at_ = now;
   if (now < work_started_at_ || lock_time_without_pause_ <= Time{0}) {
     lock_time_without_pause_ = Time{0};
     work_started_at_ = std::max(work_started_at_, now);
     return work_started_at_ - now;
   }
-  const bool sharing = work_started_at_ < sharing_until_;
-  const bool due = sharing ? lock_time_without_pause_ >= kSharedStretch
-                           : lock_time_without_pause_ >= kQuietStretch / 2 && now - work_started_at_ >= kQuietStretch;
+  const bool sharing = work_started_at_ < other_writer_active_until_;
+  const bool due = sharing ? lock_time_without_pause_ >= kMaxLockTimeWithOtherWriter
+                           : lock_time_without_pause_ >= kMaxLockTimeWithIdlePeer / 2 &&
+                                 now - work_started_at_ >= kMaxLockTimeWithIdlePeer;
   if (!due) return Time{0};
   Time pause{0};
   if (sharing || is_shared())
-    pause = std::clamp(sharing ? lock_time_without_pause_ * kPausePerWork : Time{0},
-                       busy_handler_sleep_after(now - work_started_at_) + kTimeToWake, kLongestPause);
+    pause = std::clamp(sharing ? lock_time_without_pause_ * kPauseToWorkRatio : Time{0},
+                       busy_handler_sleep_after(now - work_started_at_) + kProcessWakeUpMargin, kLongestPause);
   lock_time_without_pause_ = Time{0};
   work_started_at_ = now + pause;
   return pause;
@@ -54,22 +56,23 @@ Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool(
 
 void Pace::release(Time now, std::uint64_t committed) {
   lock_released_at_ = now;
-  commits_ = commits_ - 1 + committed;  // take() has counted one in advance.
+  expected_commit_count_ = expected_commit_count_ - 1 + committed;  // take() has counted one in advance.
 }
 
 bool Pace::is_busy() const {
-  return lock_time_without_pause_ >= kSharedStretch / 2 || work_started_at_ > lock_taken_at_;
+  return lock_time_without_pause_ >= kMaxLockTimeWithOtherWriter / 2 || work_started_at_ > lock_taken_at_;
 }
 
 bool Pace::has_uncounted_commits(std::uint32_t commits) const {
-  return lock_taken_at_ != Time{0} && static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(commits_)) > 0;
+  return lock_taken_at_ != Time{0} &&
+         static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(expected_commit_count_)) > 0;
 }
 
 bool Pace::supersedes(const Pace& own, Time now) const {
   const auto within = [](Time time, Time latest) { return time >= Time{0} && time <= latest; };
   return lock_taken_at_ > own.lock_taken_at_ && within(lock_taken_at_, now) && within(lock_released_at_, now) &&
          within(lock_time_without_pause_, now) && within(work_started_at_, now + kLongestPause) &&
-         within(sharing_until_, now + kLongestPause + kSharingLasts);
+         within(other_writer_active_until_, now + kLongestPause + kOtherWriterActiveTime);
 }
 
 // Each connection in WAL mode holds a shared lock on the file. The test uses SQLite's own descriptor, because closing

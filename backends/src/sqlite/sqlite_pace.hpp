@@ -36,9 +36,9 @@ class Pace {
   Time work_started_at_{0};  ///< The start of the current stretch of work, or during a pause of the next one.
   Time lock_taken_at_{0};
   Time lock_released_at_{0};
-  Time lock_time_without_pause_{0};  ///< The time holding the lock that no pause has made up for yet.
-  Time sharing_until_{0};            ///< Until then, another program counts as an active writer.
-  std::uint64_t commits_{0};         ///< The file's commit count once the last holder is done.
+  Time lock_time_without_pause_{0};         ///< The time holding the lock that no pause has made up for yet.
+  Time other_writer_active_until_{0};       ///< Until then, another program counts as an active writer.
+  std::uint64_t expected_commit_count_{0};  ///< The file's commit count once the last holder is done.
 };
 
 /// Returns true if another process has the file open, or this one more than `own` times, or that can't be told.

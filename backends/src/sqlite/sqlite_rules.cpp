@@ -26,14 +26,14 @@ RuleValues rule_values_of(const SqliteOptions& options) {
           {"recover", recover}};
 }
 
-std::string suffix_of_copy(const SqliteOptions& options) {
+std::string rules_copy_suffix(const SqliteOptions& options) {
   return options.table ? "-rules-" + options.table->table : "-rules";
 }
 
 }  // namespace
 
 backends::OptionRules option_rules(const SqliteOptions& options) {
-  return {options, rule_values_of(options), rule_values_of({}), options.path + suffix_of_copy(options)};
+  return {options, rule_values_of(options), rule_values_of({}), options.path + rules_copy_suffix(options)};
 }
 
 SqliteOptions with_values(SqliteOptions options, const RuleValues& values) {
@@ -61,16 +61,16 @@ SqliteOptions with_values(SqliteOptions options, const RuleValues& values) {
 
 StoreRules read_copy_of_rules(const SqliteOptions& options) {
   const std::string path = real_path_of(options.path);
-  return is_on_disk(path) ? StoreRules::from_note(text_of_file(path + suffix_of_copy(options))) : StoreRules{};
+  return is_on_disk(path) ? StoreRules::from_note(read_small_file(path + rules_copy_suffix(options))) : StoreRules{};
 }
 
 StoreRules rules_in(const std::optional<std::string>& note, const SqliteOptions& options) {
   return note ? StoreRules::from_note(*note) : read_copy_of_rules(options);
 }
 
-void keep_copy_of_rules(const SqliteOptions& options, const StoreRules& rules) {
-  replace_beside(real_path_of(options.path), suffix_of_copy(options),
-                 rules.find("recover") != nullptr ? rules.to_note() : "");
+void write_copy_of_rules(const SqliteOptions& options, const StoreRules& rules) {
+  replace_sidecar_file(real_path_of(options.path), rules_copy_suffix(options),
+                       rules.find("recover") != nullptr ? rules.to_note() : "");
 }
 
 }  // namespace waybill::sqlite

@@ -17,7 +17,7 @@ namespace waybill::sqlite {
 /// Returns no rules if there is no copy, or no store to which it could belong.
 [[nodiscard]] StoreRules read_copy_of_rules(const SqliteOptions& options);
 /// Writes or removes the copy. A failure is no reason to fail an opening, and the next one tries again.
-void keep_copy_of_rules(const SqliteOptions& options, const StoreRules& rules);
+void write_copy_of_rules(const SqliteOptions& options, const StoreRules& rules);
 
 /// Returns the rules of the store's note. Without one it returns their copy, because a salvage may have lost the note.
 [[nodiscard]] StoreRules rules_in(const std::optional<std::string>& note, const SqliteOptions& options);

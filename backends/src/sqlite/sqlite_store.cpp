@@ -35,16 +35,16 @@ SqliteOptions with_derived_options(SqliteOptions options) {
 }
 
 /// Throws StorageError `schema` unless the tables have this build's version.
-std::int64_t birth_of(Statements& statements, const std::string& path) {
+std::int64_t read_store_creation_time(Statements& statements, const std::string& path) {
   require_current(statements, "'" + path + "'");
   return statements.integer(sql::sqlite::store_birth);
 }
 
-Pace::Time pace_now() {
+Pace::Time steady_clock_now() {
   return std::chrono::duration_cast<Pace::Time>(std::chrono::steady_clock::now().time_since_epoch());
 }
 
-Pace::Time thread_time() {
+Pace::Time thread_cpu_time() {
   timespec time{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
   return std::chrono::duration_cast<Pace::Time>(std::chrono::seconds{time.tv_sec} +
@@ -54,67 +54,68 @@ Pace::Time thread_time() {
 /// Reports its lifetime to the pacer (sqlite_pace.hpp) as time holding the write lock, so create it once the lock is
 /// held. It writes the pacer's state to `PATH-mark` only when other processes need it, so that an idle relay's checks
 /// write nothing.
-class PacedHold {
+class PacedLockScope {
  public:
-  PacedHold(WriterQueue& writers, Connection& connection, HighMark& mark)
-      : writers_(writers),
+  PacedLockScope(WriterQueue& writers, Connection& connection, HighWaterMark& mark)
+      : writer_queue_(writers),
         connection_(connection),
         mark_(mark),
-        own_commits_(connection.own_commits()),
-        changes_(sqlite3_total_changes(connection.handle())) {
+        own_commits_at_start_(connection.own_commits()),
+        total_changes_at_start_(sqlite3_total_changes(connection.handle())) {
     const std::uint32_t commits = connection.commits();
     if (writers.pace.has_uncounted_commits(commits)) writers.shares_pace = true;
     const Pace theirs = writers.shares_pace ? mark.pace() : Pace{};
-    const Pace::Time now = pace_now();
+    const Pace::Time now = steady_clock_now();
     if (theirs.supersedes(writers.pace, now)) writers.pace = theirs;
     pause_duration_ = writers.pace.take(now, commits, [&] {
       // The check takes longer the more files are open: with a hundred stores, longer than the work itself.
       constexpr int kCacheTimePerCheck = 100;
       if (now < writers.company_known_until) return writers.shares_pace;
-      const Pace::Time begun = thread_time();
+      const Pace::Time begun = thread_cpu_time();
       writers.shares_pace = is_open_elsewhere(connection.real_path(), writers.descriptors());
-      writers.company_known_until = now + kCacheTimePerCheck * (thread_time() - begun);
+      writers.company_known_until = now + kCacheTimePerCheck * (thread_cpu_time() - begun);
       return writers.shares_pace;
     });
-    if (writers.pace.is_busy()) share();
+    if (writers.pace.is_busy()) publish_pacer_state();
   }
-  ~PacedHold() {
-    const bool publishes = writers_.shares_pace && (shared_ || connection_.own_commits() != own_commits_);
+  ~PacedLockScope() {
+    const bool publishes =
+        writer_queue_.shares_pace && (has_published_state_ || connection_.own_commits() != own_commits_at_start_);
     const Pace theirs = publishes ? mark_.pace() : Pace{};
-    const Pace::Time now = pace_now();
-    writers_.pace.release(now, connection_.own_commits() - own_commits_);
+    const Pace::Time now = steady_clock_now();
+    writer_queue_.pace.release(now, connection_.own_commits() - own_commits_at_start_);
     // After the commit, the next writer may have the lock already.
-    if (publishes && !theirs.supersedes(writers_.pace, now)) mark_.set_pace(writers_.pace);
+    if (publishes && !theirs.supersedes(writer_queue_.pace, now)) mark_.set_pace(writer_queue_.pace);
   }
-  PacedHold(const PacedHold&) = delete;
-  PacedHold& operator=(const PacedHold&) = delete;
+  PacedLockScope(const PacedLockScope&) = delete;
+  PacedLockScope& operator=(const PacedLockScope&) = delete;
 
   /// Returns how long the lock must be left to others first.
   [[nodiscard]] Duration rest() const noexcept { return pause_duration_; }
   /// Publishes the pace, or the next holder could take this commit for another program's.
   void before_commit() {
-    if (sqlite3_total_changes(connection_.handle()) != changes_) share();
+    if (sqlite3_total_changes(connection_.handle()) != total_changes_at_start_) publish_pacer_state();
   }
 
  private:
-  void share() {
-    if (writers_.shares_pace && !std::exchange(shared_, true)) mark_.set_pace(writers_.pace);
+  void publish_pacer_state() {
+    if (writer_queue_.shares_pace && !std::exchange(has_published_state_, true)) mark_.set_pace(writer_queue_.pace);
   }
 
-  WriterQueue& writers_;
+  WriterQueue& writer_queue_;
   Connection& connection_;
-  HighMark& mark_;
-  std::uint64_t own_commits_;
-  int changes_;
+  HighWaterMark& mark_;
+  std::uint64_t own_commits_at_start_;
+  int total_changes_at_start_;
   Duration pause_duration_{0};
-  bool shared_{false};
+  bool has_published_state_{false};
 };
 
 }  // namespace
 
 Store::Session::Session(const SqliteOptions& options)
     : connection(options),
-      mark(connection.real_path(), birth_of(connection.statements(), options.path),
+      mark(connection.real_path(), read_store_creation_time(connection.statements(), options.path),
            options.mode != OpenMode::read_only),
       reserve(connection, options),
       table(open_table(connection, options)),
@@ -124,17 +125,17 @@ Store::Store(const SqliteOptions& options)
     : requested_options_(with_clock_and_boot(options)), options_(with_derived_options(requested_options_)) {
   const backends::OptionRules asked = option_rules(options);
   const StoreRules copy = read_copy_of_rules(options);
-  values_ = asked.values_by(asked.after_opening(copy, traits(), now()));
+  rule_values_ = asked.values_by(asked.rules_after_opening(copy, traits(), now()));
   // The last connection to close a file removes its WAL.
   is_clean_stop_trusted_ = options.trusts_clean_stop && !is_on_disk(real_path_of(options.path) + "-wal");
   const auto open_with_values = [&] {
-    const backends::WorkLevel level(work_nesting_depth_);
-    apply_values();
+    const backends::NestingDepthGuard level(work_nesting_depth_);
+    apply_rule_values();
     open(options_.verify || (options_.salvage && options_.mode == OpenMode::create && !is_clean_stop_trusted_));
   };
   open_with_values();
   const bool writes = options_.mode != OpenMode::read_only;
-  if (recovers() && !copy.all().empty() && !guarded("note", [&] { return notes::kRules.exists(table()); }))
+  if (is_recovery_enabled() && !copy.all().empty() && !guarded("note", [&] { return notes::kRules.exists(table()); }))
     notes::kRules.add(*this, copy);  // A recovery has lost the note.
   // The rules that `init` records must outlast a power cut, whatever is asked for events.
   const bool syncs_rules = options_.mode == OpenMode::create && options_.durability != Durability::full;
@@ -143,16 +144,17 @@ Store::Store(const SqliteOptions& options)
   if (syncs_rules) guarded("rules", [&] { connection().set_durability(options_.durability); });
   if (rules) {
     asked.log_differences(*rules);
-    if (writes) keep_copy_of_rules(options, *rules);
-    if (const RuleValues ruled = asked.values_by(*rules); std::exchange(values_, ruled) != ruled) open_with_values();
+    if (writes) write_copy_of_rules(options, *rules);
+    if (const RuleValues ruled = asked.values_by(*rules); std::exchange(rule_values_, ruled) != ruled)
+      open_with_values();
   }
   if (writes) run_recovering([&] { table().check_at_start(options_.log); });
 }
 
-void Store::apply_values() {
+void Store::apply_rule_values() {
   session_.reset();
   must_reopen_ = true;
-  options_ = with_derived_options(with_values(requested_options_, values_));
+  options_ = with_derived_options(with_values(requested_options_, rule_values_));
 }
 
 void Store::follow_rules() {
@@ -161,12 +163,12 @@ void Store::follow_rules() {
   if (note == rules_note_) return;
   rules_note_ = std::move(note);
   const RuleValues ruled = option_rules(requested_options_).values_by(rules_in(rules_note_, requested_options_));
-  if (std::exchange(values_, ruled) == ruled) return;
-  apply_values();
+  if (std::exchange(rule_values_, ruled) == ruled) return;
+  apply_rule_values();
   guarded("open", [] {});
 }
 
-bool Store::recovers() const noexcept {
+bool Store::is_recovery_enabled() const noexcept {
   return (options_.salvage || options_.quarantine) && options_.mode != OpenMode::read_only;
 }
 
@@ -174,7 +176,7 @@ bool Store::open(bool damage_seen) {
   try {
     return open_once(damage_seen);
   } catch (const StorageError& error) {
-    if (damage_seen || error.code() != ErrorCode::corrupt || !recovers()) throw;
+    if (damage_seen || error.code() != ErrorCode::corrupt || !is_recovery_enabled()) throw;
   }
   return open_once(true);
 }
@@ -182,28 +184,28 @@ bool Store::open(bool damage_seen) {
 bool Store::open_once(bool damage_seen) {
   must_reopen_ = true;
   session_.reset();
-  const std::string path = real_path_of(options_.path);  // The file may have moved and left a link.
-  const bool cut_off = length_of(path + "-wal") != 0;    // The last connection to close a file removes its WAL.
+  const std::string path = real_path_of(options_.path);        // The file may have moved and left a link.
+  const bool had_wal_at_open = length_of(path + "-wal") != 0;  // The last connection to close a file removes its WAL.
   make_room_to_open(path);
   Recovery recovery;
-  if (recovers()) {
-    const Suspicion suspicion = damage_seen || is_damage_suspected(path) ? Suspicion::damage
-                                : cut_off                                ? Suspicion::left_open
-                                                                         : Suspicion::none;
+  if (is_recovery_enabled()) {
+    const DamageSuspicion suspicion = damage_seen || is_damage_suspected(path) ? DamageSuspicion::damage
+                                      : had_wal_at_open                        ? DamageSuspicion::not_closed_cleanly
+                                                                               : DamageSuspicion::none;
     recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_); });
-    if (suspicion == Suspicion::damage) clear_suspected_damage(path);
+    if (suspicion == DamageSuspicion::damage) clear_suspected_damage(path);
   }
   // Without a salvage, nobody would ever take the record back.
-  if (!options_.salvage && options_.mode == OpenMode::create) set_known_damage(path, {});
+  if (!options_.salvage && options_.mode == OpenMode::create) write_damage_report(path, {});
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
   table_name_ = table().traits().name;
-  writers_ = WriterQueue::at(connection().real_path());
+  writer_queue_ = WriterQueue::at(connection().real_path());
   wakeup_.follow(connection().wal_path());  // The path may lead to another file than before.
   must_reopen_ = false;
-  session_->cut_off = cut_off;
+  session_->had_wal_at_open = had_wal_at_open;
   if (options_.mode != OpenMode::read_only) report_losses(*this, recovery);
-  reserve().tend();
+  reserve().maintain();
   if (!recovery.fresh) return false;
   has_appended_ = false;
   if (!recovery.set_aside.empty()) notes::kQuarantined.write(*this, recovery.set_aside);
@@ -220,7 +222,7 @@ bool Store::open_once(bool damage_seen) {
 // quarantined: that caller gets the error, to learn that its events are gone. After a salvage, which may have been
 // another program's, the task always runs again.
 void Store::run_recovering(const Task& task) {
-  const backends::WorkLevel level(work_nesting_depth_);
+  const backends::NestingDepthGuard level(work_nesting_depth_);
   if (must_reopen_) open(options_.verify);
   try {
     return task();
@@ -230,7 +232,7 @@ void Store::run_recovering(const Task& task) {
     // The user's table may have been altered. A new session reads what it is like now.
     if (error.code() == ErrorCode::schema && options_.table)
       open(false);
-    else if (error.code() != ErrorCode::corrupt || !recovers())
+    else if (error.code() != ErrorCode::corrupt || !is_recovery_enabled())
       throw;
     else if (const bool is_fresh = open(true); !options_.salvage && (!is_fresh || had_appended))
       throw;
@@ -263,8 +265,8 @@ void Store::run_guarded(const char* doing, const Task& task) {
 
 void Store::run_read(const char* doing, const Task& task) {
   guarded(doing, [&] {
-    require_in_place();
-    verify_once();
+    require_file_not_moved();
+    check_integrity_once();
     const ReadTransaction transaction(connection());
     task();
   });
@@ -272,16 +274,17 @@ void Store::run_read(const char* doing, const Task& task) {
 
 // With recover=salvage, checks the file once before this process can hand on any event, because SQLite returns some
 // damage as part of an event. A program that only appends, and may start anew for each event, is spared the check.
-void Store::verify_once() {
-  if (!options_.salvage || !recovers() || work_nesting_depth_ > 1 || is_clean_stop_trusted_ || writers_->is_verified)
+void Store::check_integrity_once() {
+  if (!options_.salvage || !is_recovery_enabled() || work_nesting_depth_ > 1 || is_clean_stop_trusted_ ||
+      writer_queue_->is_verified)
     return;
   if (const std::optional<Damage> damage = find_damage(connection().handle(), Check::routine))
     throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
-  writers_->is_verified = true;
+  writer_queue_->is_verified = true;
 }
 
 // A deleted or replaced file would swallow our commits and return stale data.
-void Store::require_in_place() {
+void Store::require_file_not_moved() {
   int moved = 0;
   if (sqlite3_file_control(connection().handle(), "main", SQLITE_FCNTL_HAS_MOVED, &moved) == SQLITE_OK && moved != 0) {
     throw StorageError(ErrorCode::unavailable, "the file was moved or removed while open");
@@ -293,7 +296,7 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
   for (Duration rest{0};; patience -= rest) {
     std::this_thread::sleep_for(rest);
     WriteTransaction transaction(connection());
-    PacedHold hold(*writers_, connection(), session_->mark);
+    PacedLockScope hold(*writer_queue_, connection(), session_->mark);
     rest = std::min(hold.rest(), patience);
     if (rest > Duration{0}) continue;
     try {
@@ -301,28 +304,28 @@ void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
       connection().drops() = {};
       work();
       const std::int64_t last_id = last_event_id(rows());
-      reserve().admit(purpose);
+      reserve().check_space_before_commit(purpose);
       hold.before_commit();
       transaction.commit();
       has_appended_ = has_appended_ || purpose == Purpose::append;
       session_->mark.raise(last_id);
     } catch (...) {
       table().rolled_back();
-      reserve().give_up();
+      reserve().restore_before_rollback();
       throw;
     }
     connection().checkpoint_if_due();
-    reserve().tend();
+    reserve().maintain();
     return;
   }
 }
 
 void Store::transact(Purpose purpose, const Task& work, Sync sync) {
-  ran_out_of_room_ = false;
-  require_in_place();
-  if (purpose != Purpose::append) verify_once();
+  was_disk_full_ = false;
+  require_file_not_moved();
+  if (purpose != Purpose::append) check_integrity_once();
   connection().set_sync(sync);
-  transact_in_turn(purpose, work);
+  transact_in_writer_queue(purpose, work);
   connection().drops().report(options_.log);
 }
 
@@ -330,8 +333,8 @@ Bounds Store::bounds(const DropOrder* order) {
   return table().traits().bounded ? bounds_of(options_, connection(), order) : Bounds{};
 }
 
-void Store::transact_in_turn(Purpose purpose, const Task& work) {
-  const WriterQueue::Turn turn(*writers_, options_.busy_timeout);
+void Store::transact_in_writer_queue(Purpose purpose, const Task& work) {
+  const WriterQueue::Turn turn(*writer_queue_, options_.busy_timeout);
   for (const bool draw : {false, true}) {
     try {
       // Emptying the WAL first would let plain INSERTs go on, and grow the file, before there is room in it.
@@ -344,7 +347,7 @@ void Store::transact_in_turn(Purpose purpose, const Task& work) {
       const bool emptied = reserve().empty_wal();
       // While a reader pins the WAL, new events would use up the reserve.
       if (!draw && (emptied || purpose != Purpose::append)) continue;
-      ran_out_of_room_ = emptied;
+      was_disk_full_ = emptied;
       throw;
     }
   }
@@ -356,7 +359,7 @@ std::size_t Store::fitting(std::size_t most, LastResort last_resort, const std::
       step(most);
       return most;
     } catch (const StorageError& error) {
-      if (error.code() != ErrorCode::full || !take_out_of_room()) throw;
+      if (error.code() != ErrorCode::full || !consume_disk_full_flag()) throw;
       if (most > 1)
         most = (most + 3) / 4;
       else if (last_resort == nullptr || !last_resort(*this))
@@ -372,15 +375,15 @@ void Store::start_over() {
 
 bool Store::wait_for_work(Duration timeout) {
   return guarded("wait", [&] {
-    if (std::exchange(session_->changed, false) || session_->seen_version < 0) return true;
-    return wakeup_.wait(connection(), session_->seen_version, timeout);
+    if (std::exchange(session_->changed, false) || session_->data_version_at_last_claim < 0) return true;
+    return wakeup_.wait(connection(), session_->data_version_at_last_claim, timeout);
   });
 }
 
 void Store::wait_for_commit(Duration timeout) {
   guarded("wait", [&] {
-    (void)wakeup_.wait(connection(), session_->seen_version, timeout);
-    session_->seen_version = connection().data_version();
+    (void)wakeup_.wait(connection(), session_->data_version_at_last_claim, timeout);
+    session_->data_version_at_last_claim = connection().data_version();
   });
 }
 

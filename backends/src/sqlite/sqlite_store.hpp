@@ -49,16 +49,16 @@ class Store final : public backends::OpenStore {
   struct Session {
     explicit Session(const SqliteOptions& options);
     Connection connection;
-    HighMark mark;
-    Reserve reserve;
+    HighWaterMark mark;
+    DiskReserve reserve;
     std::unique_ptr<backends::Table> table;
     ClaimScanner scanner;
-    std::int64_t seen_version{-1};                   ///< The data_version at the last claim.
-    int seen_changes{0};                             ///< The rows that this connection had changed by then.
+    std::int64_t data_version_at_last_claim{-1};     ///< The data_version at the last claim.
+    int total_changes_at_last_claim{0};              ///< The rows that this connection had changed by then.
     std::size_t claim_limit_on_full_disk{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
     bool published_index{false};                     ///< The index is known to exist.
     bool changed{true};                              ///< This connection has changed something since its last claim.
-    bool cut_off{false};                      ///< The file had a WAL when it was opened, so it had not been closed.
+    bool had_wal_at_open{false};              ///< The file had a WAL when it was opened, so it had not been closed.
     std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
     std::size_t removals_owed{0};             ///< How many more to remove to stay ahead of the writers.
     DeferredWrites deferred{};
@@ -76,7 +76,7 @@ class Store final : public backends::OpenStore {
   [[nodiscard]] StoreTraits traits() const;
   [[nodiscard]] Session& session() { return *session_; }
   [[nodiscard]] Connection& connection() { return session_->connection; }
-  [[nodiscard]] Reserve& reserve() { return session_->reserve; }
+  [[nodiscard]] DiskReserve& reserve() { return session_->reserve; }
   /// Returns the limits that hold for the table. Call it within guarded().
   [[nodiscard]] Bounds bounds(const DropOrder* order = nullptr);
   /// Returns whether attempts are recorded now. On a nearly full disk, delivery needs the space.
@@ -101,7 +101,7 @@ class Store final : public backends::OpenStore {
   /// Runs one write transaction, and then a checkpoint if one is due. Call it within guarded().
   void transact(Purpose purpose, const Task& work, Sync sync = Sync::now);
   /// Returns true, and clears that state, if the last write did not fit even with the reserve and an empty WAL.
-  [[nodiscard]] bool take_out_of_room() noexcept { return std::exchange(ran_out_of_room_, false); }
+  [[nodiscard]] bool consume_disk_full_flag() noexcept { return std::exchange(was_disk_full_, false); }
   /// Frees space when not even one event can be changed, and returns false if it can't. It may be nullptr.
   using LastResort = bool (*)(Store&);
   /// Calls `step(most)`, and again with smaller counts while the disk is too full. Returns the count that fitted.
@@ -114,27 +114,27 @@ class Store final : public backends::OpenStore {
   /// Both return true if a fresh store has replaced a damaged one.
   bool open(bool damage_seen);
   bool open_once(bool damage_seen);
-  /// Closes the file, so that the next work opens it with `values_`.
-  void apply_values();
-  [[nodiscard]] bool recovers() const noexcept;
-  void verify_once();
+  /// Closes the file, so that the next work opens it with `rule_values_`.
+  void apply_rule_values();
+  [[nodiscard]] bool is_recovery_enabled() const noexcept;
+  void check_integrity_once();
   void run_recovering(const Task& task);
-  void require_in_place();
-  void transact_in_turn(Purpose purpose, const Task& work);
+  void require_file_not_moved();
+  void transact_in_writer_queue(Purpose purpose, const Task& work);
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions requested_options_;
-  RuleValues values_;                      ///< The option values after the rules were applied.
+  RuleValues rule_values_;                 ///< The option values after the rules were applied.
   std::optional<std::string> rules_note_;  ///< The rules' metadata entry as follow_rules() last read it.
   SqliteOptions options_;
   bool is_clean_stop_trusted_{false};  ///< See SqliteOptions::trusts_clean_stop.
   std::unique_ptr<Session> session_;
   std::string table_name_;  ///< The name that the table's notes are kept under. It outlasts a failed reopening.
   WakeUp wakeup_;
-  std::shared_ptr<WriterQueue> writers_;
-  bool ran_out_of_room_{false};
+  std::shared_ptr<WriterQueue> writer_queue_;
+  bool was_disk_full_{false};
   bool must_reopen_{false};    ///< The next work reopens the file.
-  int work_nesting_depth_{0};  ///< The nesting of guarded work: see WorkLevel.
+  int work_nesting_depth_{0};  ///< The nesting of guarded work: see NestingDepthGuard.
   bool has_appended_{false};   ///< This store has appended to the file that is open.
 };
 

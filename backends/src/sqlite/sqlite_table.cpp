@@ -48,7 +48,7 @@ void sql_partition(sqlite3_context* call, int /*count*/, sqlite3_value** values)
 }
 
 /// SQLite accepts any bytes as text. Only waybill's statements call these functions; the file never names them.
-void add_byte_functions(sqlite3* db) {
+void register_sql_functions(sqlite3* db) {
   for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8},
                                        {"waybill_text", &sql_text},
                                        {"waybill_hash", &sql_hash},
@@ -90,11 +90,11 @@ class SqliteOwnTable final : public backends::OwnTable {
         drop_order_(DropOrder::of(options)) {}
 
   std::vector<AppendResult> append(backends::Batch& batch) override {
-    if (unfinished_count_ && counted_at_ != changes()) unfinished_count_.reset();
+    if (unfinished_count_ && changes_at_last_count_ != change_counters()) unfinished_count_.reset();
     std::vector<AppendResult> results =
         insert_events(rows(), batch, bounds_of(options_, connection_, drop_order_.get()), options_.clock->now(),
                       ConnectionOwner::store, unfinished_count_);
-    if (unfinished_count_) counted_at_ = changes();
+    if (unfinished_count_) changes_at_last_count_ = change_counters();
     return results;
   }
   void rolled_back() noexcept override { unfinished_count_.reset(); }
@@ -109,23 +109,23 @@ class SqliteOwnTable final : public backends::OwnTable {
 
  private:
   /// The first number changes with every commit of another connection, the second with every row that ours writes.
-  using Changes = std::pair<std::int64_t, int>;
-  Changes changes() { return {connection_.data_version(), sqlite3_total_changes(connection_.handle())}; }
+  using ChangeCounters = std::pair<std::int64_t, int>;
+  ChangeCounters change_counters() { return {connection_.data_version(), sqlite3_total_changes(connection_.handle())}; }
 
   Connection& connection_;
   const SqliteOptions& options_;
   std::unique_ptr<const DropOrder> drop_order_;
   std::optional<std::uint64_t>
       unfinished_count_;  ///< With max_events, the number of unfinished events after the last append.
-  Changes counted_at_{};
+  ChangeCounters changes_at_last_count_{};
 };
 
 class SqliteAdoptedTable final : public backends::AdoptedStore {
  public:
   SqliteAdoptedTable(Connection& connection, const TableModel& model, const SqliteOptions& options)
-      : AdoptedStore(connection.statements().driver(), read_served_table(connection.statements(), model),
+      : AdoptedStore(connection.statements().driver(), read_initialized_table(connection.statements(), model),
                      {.writable = options.mode != OpenMode::read_only,
-                      .has_bounds = options.max_events != 0 || options.max_bytes != 0,
+                      .has_size_limits = options.max_events != 0 || options.max_bytes != 0,
                       .log = options.log,
                       .clock = options.clock.get()}),
         connection_(connection),
@@ -162,7 +162,7 @@ class SqliteAdoptedTable final : public backends::AdoptedStore {
 }  // namespace
 
 std::unique_ptr<backends::Table> open_table(Connection& connection, const SqliteOptions& options) {
-  add_byte_functions(connection.handle());
+  register_sql_functions(connection.handle());
   if (!options.table) return std::make_unique<SqliteOwnTable>(connection, options);
   // The CHECK constraints of the application's table hold for Waybill too, unless they need one of its functions.
   const auto open_checking = [&](bool checks) -> std::unique_ptr<backends::Table> {

@@ -19,7 +19,7 @@ namespace waybill::testing {
 namespace {
 
 // With these, a step reads only the rows that the connection has changed. An update hook would replace the program's.
-constexpr const char* kWatchRows = R"(
+constexpr const char* kCreateChangeTriggersSql = R"(
 CREATE TEMP TABLE IF NOT EXISTS waybill_test_changes (id INTEGER);
 CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_insert AFTER INSERT ON main.biz_outbox_event
   BEGIN INSERT INTO waybill_test_changes VALUES (NEW.id); END;
@@ -27,7 +27,7 @@ CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_update AFTER UPDATE ON main.biz_o
   BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id), (NEW.id); END;
 CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_delete AFTER DELETE ON main.biz_outbox_event
   BEGIN INSERT INTO waybill_test_changes VALUES (OLD.id); END;)";
-constexpr std::string_view kWriteState = R"(
+constexpr std::string_view kUpdateDeliveryStateSql = R"(
 UPDATE biz_outbox_event SET publish_status = ?, retry_count = ?, max_retry_count = ?, version = ?, next_retry_time = ?,
   locked_by = ?, lock_until = ?, last_publish_time = ?, published_time = ?, fail_reason = ?, update_time = ?
 WHERE id = ?)";
@@ -38,7 +38,7 @@ class OutboxMirror {
  public:
   OutboxMirror(sqlite3* connection, std::shared_ptr<MemoryDatabase> copy)
       : connection_(connection), memory_copy_(std::move(copy)) {
-    sqlite::driver_of(connection_).execute(kWatchRows, "watch the outbox");
+    sqlite::driver_of(connection_).execute(kCreateChangeTriggersSql, "watch the outbox");
     memory_copy_->table.changed.emplace();
   }
 
@@ -54,8 +54,8 @@ class OutboxMirror {
       statements.get("DELETE FROM waybill_test_changes").run();
     });
     memory_copy_->table.changed.emplace();
-    unsettled_ = memory_copy_->table.unsettled();
-    total_changes_ = sqlite3_total_changes(connection_);
+    synced_unsettled_count_ = memory_copy_->table.unsettled();
+    synced_total_changes_ = sqlite3_total_changes(connection_);
   }
 
   /// An outage has thousands of probes, and a commit for each would take seconds. So rows are written within a run only
@@ -63,9 +63,9 @@ class OutboxMirror {
   void prepare_step() {
     if (sqlite3_get_autocommit(connection_) == 0)
       throw StorageError(ErrorCode::invalid, "a transaction is still open; commit or roll back before the relay runs");
-    if (total_changes_ != sqlite3_total_changes(connection_) || unsettled_ != memory_copy_->table.unsettled() ||
-        purged_ != memory_copy_->purged ||
-        version_ != sqlite::Statements(sqlite::driver_of(connection_)).integer("PRAGMA data_version"))
+    if (synced_total_changes_ != sqlite3_total_changes(connection_) ||
+        synced_unsettled_count_ != memory_copy_->table.unsettled() || synced_purged_count_ != memory_copy_->purged ||
+        synced_data_version_ != sqlite::Statements(sqlite::driver_of(connection_)).integer("PRAGMA data_version"))
       sync();
   }
 
@@ -97,20 +97,21 @@ class OutboxMirror {
 
   void sync_rules(sqlite::Statements& statements) {
     std::string& own = memory_copy_->notes[std::string{notes::kRules}];
-    if (std::string stored = statements.note(notes::kRules).value_or(""); stored != rules_)
+    if (std::string stored = statements.note(notes::kRules).value_or(""); stored != synced_rules_)
       own = std::move(stored);
-    else if (own != rules_)
+    else if (own != synced_rules_)
       statements.set_note(notes::kRules, own);
-    rules_ = own;
+    synced_rules_ = own;
   }
 
   void read_rows(sqlite::Statements& statements) {
     IdSet ids;
     for (const std::int64_t id : integers(statements.get("SELECT id FROM waybill_test_changes"))) ids.insert(id);
     // Another connection has committed, and fired none of the triggers.
-    if (const auto version = statements.integer("PRAGMA data_version"); std::exchange(version_, version) != version) {
+    if (const auto version = statements.integer("PRAGMA data_version");
+        std::exchange(synced_data_version_, version) != version) {
       for (const std::int64_t id : integers(statements.get("SELECT id FROM biz_outbox_event"))) ids.insert(id);
-      for (const auto& known : rows_) ids.insert(known.first);
+      for (const auto& known : synced_rows_) ids.insert(known.first);
     }
     if (ids.empty()) return;
     for (const std::int64_t id : ids) read_row(statements, id);
@@ -123,7 +124,7 @@ class OutboxMirror {
   void read_row(sqlite::Statements& statements, std::int64_t id) {
     std::optional<Event> row =
         first_event(statements.get("SELECT {columns} FROM biz_outbox_event WHERE id = ? AND deleted = 0").add(id));
-    if (const auto known = rows_.find(id); known != rows_.end() && row == known->second) return;
+    if (const auto known = synced_rows_.find(id); known != synced_rows_.end() && row == known->second) return;
     const Timestamp now = memory_copy_->options.clock->now();
     const Event* old = memory_copy_->table.find(id);
     const Timestamp created = old != nullptr ? old->create_time : now;
@@ -131,7 +132,7 @@ class OutboxMirror {
     if (!row) return;
     if (const Event* replaced = memory_copy_->find(row->event_no))
       forget(replaced->id);  // INSERT OR REPLACE tells nobody.
-    rows_[id] = *row;
+    synced_rows_[id] = *row;
     if (!ids_with_create_time_.contains(id)) row->create_time = created;
     if (row->next_retry_time == row->update_time) row->next_retry_time = now;  // "At once", by the writer's clock.
     row->update_time = now;
@@ -147,20 +148,20 @@ class OutboxMirror {
       memory_copy_->by_number.erase(memory_copy_->table.take(id)->event.event_no);
     if (memory_copy_->archive.find(id) != nullptr)
       memory_copy_->by_number.erase(memory_copy_->archive.take(id)->event.event_no);
-    rows_.erase(id);
+    synced_rows_.erase(id);
   }
 
   // An archived event keeps its row until it is purged, so that its number stays taken.
   void write_rows(sqlite::Statements& statements) {
     IdSet& ids = *memory_copy_->table.changed;
-    if (std::exchange(purged_, memory_copy_->purged) != memory_copy_->purged)
-      for (const auto& known : rows_)
+    if (std::exchange(synced_purged_count_, memory_copy_->purged) != memory_copy_->purged)
+      for (const auto& known : synced_rows_)
         if (memory_copy_->find(known.second.event_no) == nullptr) ids.insert(known.first);
     for (const std::int64_t id : ids) {
-      const auto row = rows_.find(id);
-      if (row == rows_.end()) continue;
+      const auto row = synced_rows_.find(id);
+      if (row == synced_rows_.end()) continue;
       if (const Event* event = memory_copy_->find(row->second.event_no)) {
-        backends::Statement& update = statements.get(kWriteState);
+        backends::Statement& update = statements.get(kUpdateDeliveryStateSql);
         update.add(event->publish_status, event->retry_count, event->max_retry_count, event->version);
         update.add(event->next_retry_time, event->locked_by, event->lock_until, event->last_publish_time);
         update.add(event->published_time, event->fail_reason, event->update_time, id).run();
@@ -168,7 +169,7 @@ class OutboxMirror {
         row->second.update_time = event->update_time;
       } else {
         statements.get("DELETE FROM biz_outbox_event WHERE id = ?").add(id).run();
-        rows_.erase(row);
+        synced_rows_.erase(row);
       }
     }
   }
@@ -178,12 +179,12 @@ class OutboxMirror {
   /// These events were appended with a create_time. All others get that of the relay's clock.
   IdSet ids_with_create_time_;
   // The rest is as of the last sync().
-  std::map<std::int64_t, Event> rows_;
-  std::string rules_;
-  std::int64_t version_{-1};
-  int total_changes_{0};
-  std::size_t unsettled_{0};
-  std::uint64_t purged_{0};
+  std::map<std::int64_t, Event> synced_rows_;
+  std::string synced_rules_;
+  std::int64_t synced_data_version_{-1};
+  int synced_total_changes_{0};
+  std::size_t synced_unsettled_count_{0};
+  std::uint64_t synced_purged_count_{0};
 };
 
 /// A connection of TestRelay::store(). One that outlives the relay goes on with the copy alone.

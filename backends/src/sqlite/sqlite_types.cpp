@@ -15,14 +15,14 @@ bool has_invalid_token_columns(const Statement& row) {
   constexpr int kRetryCount = 13;
   constexpr int kMaxRetryCount = 14;
   constexpr int kVersion = 23;
-  using Small = std::numeric_limits<std::int32_t>;
+  using Int32Limits = std::numeric_limits<std::int32_t>;
   const auto fits = [&](int column, std::int64_t most) {
     if (row.type(column) != Statement::Type::integer) return false;
     const std::int64_t value = row.integer(column);
-    return value >= Small::min() && value <= most;
+    return value >= Int32Limits::min() && value <= most;
   };
-  return !fits(kRetryCount, Small::max() - 1) || !fits(kMaxRetryCount, Small::max()) ||
-         !fits(kVersion, Small::max() - 1);
+  return !fits(kRetryCount, Int32Limits::max() - 1) || !fits(kMaxRetryCount, Int32Limits::max()) ||
+         !fits(kVersion, Int32Limits::max() - 1);
 }
 
 void repair_token_columns(Statements& statements, std::int64_t id) {
@@ -38,7 +38,7 @@ Event mended(Statements& statements, std::int64_t id) {
 
 bool has_byte_numbers(Statements& statements) { return statements.integer(sql::sqlite::has_byte_numbers) != 0; }
 
-Finding types_finding(Statements& statements) {
+Finding column_types_finding(Statements& statements) {
   const Query odd(statements.get(sql::sqlite::odd_types));
   if (!odd->next() || odd->integer(0) == 0) return {Finding::Level::ok, "types", "as their columns say", {}};
   return {Finding::Level::warning, "types",

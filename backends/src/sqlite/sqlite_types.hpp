@@ -18,6 +18,6 @@ void repair_token_columns(Statements& statements, std::int64_t id);
 [[nodiscard]] Event mended(Statements& statements, std::int64_t id);
 /// Returns whether any event number is a BLOB, which the unique index tells apart from the same text.
 [[nodiscard]] bool has_byte_numbers(Statements& statements);
-[[nodiscard]] Finding types_finding(Statements& statements);
+[[nodiscard]] Finding column_types_finding(Statements& statements);
 
 }  // namespace waybill::sqlite

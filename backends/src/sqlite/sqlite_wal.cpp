@@ -73,12 +73,12 @@ WalIndex wal_index_of(sqlite3_file* database) {
   return {.is_known = true, .commits = words[2], .frames = words[4], .pages = words[5], .moved = words[24]};
 }
 
-WalIndex steady_wal_index_of(sqlite3_file* database) {
+WalIndex consistent_wal_index_of(sqlite3_file* database) {
   for (WalIndex index = wal_index_of(database);;)
     if (const WalIndex again = wal_index_of(database); std::exchange(index, again) == again) return index;
 }
 
-bool is_checkpoint_whole(sqlite3_file* database) {
+bool will_checkpoint_all_frames(sqlite3_file* database) {
   const WalIndex index = wal_index_of(database);
   return index.is_known && index_block(database, 0)[32] == index.frames;  // The word nBackfillAttempted.
 }

@@ -11,13 +11,13 @@ struct sqlite3_file;
 
 namespace waybill::sqlite {
 
-inline constexpr std::int64_t kWalHead = 32;
-inline constexpr std::int64_t kFrameHead = 24;
+inline constexpr std::int64_t kWalHeaderBytes = 32;
+inline constexpr std::int64_t kWalFrameHeaderBytes = 24;
 inline constexpr int kWalWriteLock = 0;  ///< Its number for xShmLock.
 
 /// Returns the offset of a frame in the WAL file. The first frame is 0.
 [[nodiscard]] constexpr std::int64_t wal_frame_offset(std::int64_t frame, std::int64_t page_size) noexcept {
-  return kWalHead + frame * (kFrameHead + page_size);
+  return kWalHeaderBytes + frame * (kWalFrameHeaderBytes + page_size);
 }
 /// Returns the page size in the WAL's header, or 0 if there is no header.
 [[nodiscard]] std::uint32_t wal_page_size(const std::string& wal_path);
@@ -38,9 +38,9 @@ struct WalIndex {
 /// Call it on a database in WAL mode. Without the write lock, its figures may be of different moments.
 [[nodiscard]] WalIndex wal_index_of(sqlite3_file* database);
 /// Returns figures of one moment, also while others commit.
-[[nodiscard]] WalIndex steady_wal_index_of(sqlite3_file* database);
+[[nodiscard]] WalIndex consistent_wal_index_of(sqlite3_file* database);
 /// Returns whether the running checkpoint is going to move all frames. Nobody may commit meanwhile.
-[[nodiscard]] bool is_checkpoint_whole(sqlite3_file* database);
+[[nodiscard]] bool will_checkpoint_all_frames(sqlite3_file* database);
 /// Returns the page of each frame from `first` up to, but without, `end`, as the index has it.
 [[nodiscard]] std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first,
                                                          std::uint32_t end);

@@ -20,7 +20,7 @@ NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
     list.add(request.skip_first, request.skip_last, request.partitions.bits, request.limit);
     list.add(request.dead_head == DeadHead::block, request.most_blockers == 0 ? 0 : request.most_blockers + 1);
     NewEvents found = backends::read_new_events(list, request);
-    if (std::exchange(store.session().seen_version, version) != version) {
+    if (std::exchange(store.session().data_version_at_last_claim, version) != version) {
       store.scanner().note_commit();
       store.scanner().note_change();
     }
@@ -37,8 +37,8 @@ UnclaimedEvents read_unclaimed_events(Store& store, std::span<const std::int64_t
   return store.read("claim", [&] {
     UnclaimedEvents read = backends::read_rows(store.table(), ids, max_bytes, needs_repair);
     read.needs_claim = read.needs_claim || has_byte_numbers(store.rows()) ||
-                       store.scanner().order_index().ask_if_overdue() ||
-                       store.session().drop_risk.is_near(store.rows(), store.bounds(), read.events.size());
+                       store.scanner().order_index().request_full_index_if_overdue() ||
+                       store.session().drop_risk.is_drop_likely_soon(store.rows(), store.bounds(), read.events.size());
     return read;
   });
 }

@@ -15,11 +15,11 @@ namespace waybill::survey {
   const std::vector<ForeignSlot>& slots = others.slots;
   if (wanted != nullptr) {
     auto found = std::ranges::find(slots, *wanted, &ForeignSlot::name);
-    if (found == slots.end()) found = std::ranges::find(slots, true, &ForeignSlot::is_debeziums);
+    if (found == slots.end()) found = std::ranges::find(slots, true, &ForeignSlot::belongs_to_debezium);
     return found == slots.end() ? std::nullopt : std::optional(*found);
   }
   if (slots.empty()) return std::nullopt;
-  if (slots.size() == 1 && slots.front().is_debeziums) return slots.front();
+  if (slots.size() == 1 && slots.front().belongs_to_debezium) return slots.front();
   std::vector<std::string> choices;
   choices.reserve(slots.size());
   for (const ForeignSlot& slot : slots) choices.push_back("slot=" + slot.name);

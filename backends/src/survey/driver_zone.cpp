@@ -18,7 +18,7 @@ namespace waybill::survey {
 namespace {
 
 static_assert(notes::kTimeZone.name == "time zone" && notes::kRoutes == "routes");
-constexpr std::array<std::string_view, 3> kSignsOfUse{
+constexpr std::array<std::string_view, 3> kStoreUsageQueries{
     "SELECT 1 FROM waybill_note WHERE name IN ('time zone', 'routes') LIMIT 1",
     "SELECT 1 FROM biz_outbox_event LIMIT 1", "SELECT 1 FROM biz_message_event LIMIT 1"};
 
@@ -49,11 +49,11 @@ bool is_for_own_tables(const Url& store, const OpenContext& context) {
 }
 
 /// Tables alone are no sign of use: a migration may have made them, or another instance may be making them now.
-bool was_used(backends::Statements& statements) try {
+bool was_store_used(backends::Statements& statements) try {
   const auto has_row = [&](std::string_view sql) {
     return backends::tolerating({ErrorCode::schema}, [&] { return backends::Query(statements.get(sql))->next(); });
   };
-  return std::any_of(kSignsOfUse.begin(), kSignsOfUse.end(), has_row);
+  return std::any_of(kStoreUsageQueries.begin(), kStoreUsageQueries.end(), has_row);
 } catch (const StorageError& error) {
   if (error.code() != ErrorCode::denied) throw;
   return true;  // Such an account could not give the store a zone either.
@@ -66,14 +66,14 @@ std::string zone_for_new_store(std::string_view driver_url, const Url& store, co
   if (name.empty() || (store.scheme != "mysql" && store.scheme != "mariadb")) return {};
   if (store.option("time_zone") != nullptr || !is_for_own_tables(store, context)) return {};
   const std::unique_ptr<ISurveyedDatabase> database = connect_for_survey(store, context);
-  const std::optional<ServerZone> server = was_used(database->statements()) ? std::nullopt : database->zone();
+  const std::optional<ServerZone> server = was_store_used(database->statements()) ? std::nullopt : database->zone();
   if (!server) return {};
   if (!detail::find_choice(name, "local|auto").empty()) name = zone_of_process();
   if (!detail::find_choice(name, "server").empty()) name = server->name;
   const auto driver = backends::TimeZone::find(name);
   if (driver && driver->offset_at(SystemClock{}.now()) == server->offset) {
     if (server->is_utc) return {};
-    return server->is_partial ? driver->name() : server->name;
+    return server->is_seasonal_offset ? driver->name() : server->name;
   }
   if (context.log)
     context.log(LogLevel::warning,

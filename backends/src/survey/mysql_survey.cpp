@@ -9,10 +9,11 @@
 namespace waybill::survey {
 namespace {
 
-constexpr std::string_view kMysqlOutboxes = R"(SELECT table_name FROM information_schema.tables
+constexpr std::string_view kMysqlOutboxNamesSql = R"(SELECT table_name FROM information_schema.tables
     WHERE table_schema = DATABASE() AND table_type <> 'VIEW' AND LOWER(table_name) LIKE '%outbox%' ORDER BY 1)";
 /// The second column says whether the offset is another in one of the next three seasons.
-constexpr std::string_view kMysqlZone = R"(SELECT @@global.time_zone, COUNT(DISTINCT TIMESTAMPDIFF(SECOND, moment,
+constexpr std::string_view kMysqlTimeZoneSql =
+    R"(SELECT @@global.time_zone, COUNT(DISTINCT TIMESTAMPDIFF(SECOND, moment,
         CONVERT_TZ(moment, '+00:00', @@global.time_zone))) > 1
     FROM (SELECT UTC_TIMESTAMP() + INTERVAL months MONTH AS moment
           FROM (SELECT 0 AS months UNION SELECT 3 UNION SELECT 6 UNION SELECT 9) AS steps) AS seasons)";
@@ -22,16 +23,16 @@ class SurveyedMysql final : public ISurveyedDatabase {
   explicit SurveyedMysql(const MysqlOptions& options) : connection_(options) {}
 
   backends::Statements& statements() override { return connection_.statements(); }
-  std::vector<std::string> outbox_names() override { return texts_of(statements().get(kMysqlOutboxes)); }
+  std::vector<std::string> outbox_names() override { return texts_of(statements().get(kMysqlOutboxNamesSql)); }
 
   std::vector<Finding> server_findings() override {
-    return {mysql::server_finding(connection_), mysql::writes_finding(connection_)};
+    return {mysql::server_finding(connection_), mysql::writability_finding(connection_)};
   }
 
   // The zone SYSTEM has only an abbreviation, and CST alone stands for three.
   std::optional<ServerZone> zone() override {
     const Duration offset = backends::server_offset(statements()).value_or(Duration{0});
-    const backends::Query row(statements().get(kMysqlZone));
+    const backends::Query row(statements().get(kMysqlTimeZoneSql));
     (void)row->next();
     if (const auto named = backends::TimeZone::find(row->text(0)))
       return ServerZone{named->name(), offset, named->is_utc()};
@@ -39,8 +40,8 @@ class SurveyedMysql final : public ISurveyedDatabase {
     return ServerZone{backends::format_offset(offset), offset, offset == Duration{0} && !changes, changes};
   }
 
-  std::vector<Finding> rights_before_init(const std::string& table, const std::string& status) override {
-    return {mysql::rights_before_init(statements(), table, status)};
+  std::vector<Finding> check_init_privileges(const std::string& table, const std::string& status) override {
+    return {mysql::check_init_privileges(statements(), table, status)};
   }
 
   bool needs_init(const Url& url, const OpenContext& context) override {

@@ -33,19 +33,20 @@ bool sees_table(Statements& statements, const std::string& name) {
 }
 
 FoundOutbox own_outbox(Statements& statements) {
-  const auto is_applications = [&] {
+  const auto is_application_owned = [&] {
     return backends::schema_version(statements) == 0 || notes::kApplicationsOutbox.exists(statements);
   };
-  const bool is_there = sees_table(statements, kOwnOutbox);
-  return {.is_there = is_there,
-          .is_applications = is_there && backends::tolerating({ErrorCode::denied}, is_applications)};
+  const bool table_exists = sees_table(statements, kOwnOutbox);
+  return {.table_exists = table_exists,
+          .is_application_owned = table_exists && backends::tolerating({ErrorCode::denied}, is_application_owned)};
 }
 
 /// The name follows from the table's, so that the next survey finds the state of its deliveries again.
-std::optional<TableModel> as_second_table(Statements& statements, const TableModel& chosen, const std::string& table) {
+std::optional<TableModel> model_with_separate_delivery(Statements& statements, const TableModel& chosen,
+                                                       const std::string& table) {
   if (chosen.delivery_table != TableModel{}.delivery_table) return std::nullopt;
   TableModel second = chosen;
-  second.delivery_table += "_" + backends::tag_of(table);
+  second.delivery_table += "_" + backends::short_hash_of(table);
   const auto is_taken = [&] { return backends::is_delivery_table_taken(statements, chosen); };
   if (sees_table(statements, second.delivery_table) || backends::tolerating({ErrorCode::denied}, is_taken))
     return second;
@@ -72,7 +73,7 @@ bool is_auxiliary_table(const std::string& name) {
   return folded.ends_with(kOwnOutbox) || folded.ends_with("_archive") || folded.ends_with("outboxstate");
 }
 
-[[noreturn]] void refuse_several(const std::vector<FoundOutbox>& tables) {
+[[noreturn]] void throw_ambiguous_outbox(const std::vector<FoundOutbox>& tables) {
   std::vector<std::string> choices;
   for (const FoundOutbox& one : tables)
     choices.push_back(one.described ? one.name + " (layout " + one.layout + ", by a [table] section in --config)"
@@ -81,7 +82,7 @@ bool is_auxiliary_table(const std::string& name) {
                     backends::list_of(choices));
 }
 
-[[noreturn]] void refuse_unknown(Statements& statements, const std::string& table) {
+[[noreturn]] void throw_unknown_layout(Statements& statements, const std::string& table) {
   std::vector<std::string> columns;
   for (const auto& column : backends::read_facts(statements, table).columns) columns.push_back(column.name);
   throw ConfigError("table '" + table + "' (" + backends::list_of(columns) +
@@ -96,18 +97,18 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
                          std::string_view layout) {
   const std::optional<TableModel> chosen = chosen_table(name, described, layout);
   if (!chosen) return own_outbox(statements);
-  const auto [model, facts] = backends::read_fitting_model(statements, *chosen);
+  const auto [model, facts] = backends::resolve_model_and_table(statements, *chosen);
   const bool is_described = chosen == described;
   const auto status =
       model.columns.find(model.columns.contains("publish_status") ? "publish_status" : "published_time");
-  const std::optional<TableModel> second = as_second_table(statements, *chosen, facts.name);
+  const std::optional<TableModel> second = model_with_separate_delivery(statements, *chosen, facts.name);
   const auto* key = model.columns.contains("aggregate_id") ? facts.column(model.columns.at("aggregate_id")) : nullptr;
   return {.name = facts.name,
-          .is_there = true,
+          .table_exists = true,
           .layout = is_described || !layout.empty() ? chosen->layout : name,
           .described = is_described ? described : std::nullopt,
           .is_existing_table = true,
-          .is_served = sees_table(statements, second.value_or(model).delivery_table),
+          .has_delivery_table = sees_table(statements, second.value_or(model).delivery_table),
           .status = status == model.columns.end() ? "" : status->second,
           .has_topic =
               model.columns.contains("topic") || model.constants.contains("topic") || model.paths.contains("topic"),
@@ -135,9 +136,9 @@ FoundOutbox search_outbox(ISurveyedDatabase& database) {
   // `init` also creates Waybill's own table when it adopts another, so its existence then says nothing.
   const FoundOutbox own = named_outbox(statements, kOwnOutbox, std::nullopt);
   const bool has_adopted = sees_table(statements, TableModel{}.delivery_table);
-  if (own.is_there && !has_adopted) tables.push_back(own);
-  if (tables.size() > 1) refuse_several(tables);
-  if (tables.empty() && !unknown.empty()) refuse_unknown(statements, unknown.front());
+  if (own.table_exists && !has_adopted) tables.push_back(own);
+  if (tables.size() > 1) throw_ambiguous_outbox(tables);
+  if (tables.empty() && !unknown.empty()) throw_unknown_layout(statements, unknown.front());
   return tables.empty() ? own : tables.front();
 }
 

@@ -10,14 +10,14 @@
 namespace waybill::survey {
 namespace {
 
-constexpr std::string_view kPostgresOutboxes = R"(/* report */
+constexpr std::string_view kPostgresOutboxNamesSql = R"(/* report */
     SELECT CASE WHEN pg_table_is_visible(oid) THEN relname::text
                 ELSE (SELECT nspname FROM pg_namespace WHERE oid = relnamespace) || '.' || relname END
     FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname ILIKE '%outbox%'
       AND (pg_table_is_visible(oid) OR has_table_privilege(oid, 'SELECT')) ORDER BY 1)";
 /// Takes the store's schema, a table, and the rights that are needed on it. Returns the role, and for each thing that
 /// it lacks those words of a GRANT: on the schema, on the table, and on the tables that another role's `init` has made.
-constexpr std::string_view kPostgresLacks = R"(/* report */
+constexpr std::string_view kMissingPrivilegesSql = R"(/* report */
     SELECT quote_ident(current_user),
         CASE WHEN place IS NULL THEN CASE WHEN has_database_privilege(current_database(), 'CREATE') THEN ''
                                      ELSE 'CREATE ON DATABASE ' || quote_ident(current_database()) END
@@ -34,7 +34,7 @@ constexpr std::string_view kPostgresLacks = R"(/* report */
                          'biz_event_stat', 'biz_message_event', 'biz_message_event_archive'))), '')
     FROM (SELECT to_regnamespace(quote_ident(COALESCE(NULLIF(?::text, ''), current_schema(), 'public')))::oid AS place,
                  to_regclass(?::text)::oid AS outbox, ?::text AS rights) AS asked)";
-constexpr std::string_view kOthersPublications = R"(
+constexpr std::string_view kForeignPublicationsSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
 SELECT pubname::text FROM pg_publication
@@ -42,7 +42,7 @@ WHERE pubinsert AND (puballtables OR oid IN (SELECT prpubid FROM pg_publication_
         OR EXISTS (SELECT FROM pg_get_publication_tables(pubname::text) WHERE relid IN (TABLE family)))
     AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %' ORDER BY 1)";
 /// A subscriber of PostgreSQL's own replication has the name of its slot, and is no connector.
-constexpr std::string_view kOthersSlots = R"(/* report */
+constexpr std::string_view kForeignSlotsSql = R"(/* report */
     SELECT slot_name::text, plugin::text,
         concat_ws(' ', slot_name, plugin, application_name) ~* 'debezium|dbz|decoderbufs',
         CASE WHEN plugin <> 'pgoutput' THEN 'it has the plugin ' || plugin
@@ -61,7 +61,7 @@ class SurveyedPostgres final : public ISurveyedDatabase {
   backends::Statements& statements() override { return connection_.statements(); }
 
   std::vector<std::string> outbox_names() override {
-    std::vector<std::string> names = texts_of(statements().get(kPostgresOutboxes));
+    std::vector<std::string> names = texts_of(statements().get(kPostgresOutboxNamesSql));
     // A URL that names a schema excludes the tables of other schemas.
     std::erase_if(names,
                   [&](const std::string& name) { return !schema_.empty() && name.find('.') != std::string::npos; });
@@ -69,26 +69,26 @@ class SurveyedPostgres final : public ISurveyedDatabase {
   }
 
   std::vector<Finding> server_findings() override {
-    Finding writes = postgres::checked_by_server(statements(), "writes");
+    Finding writes = postgres::run_server_side_check(statements(), "writes");
     if (connection_.is_read_only()) writes.advice = "name the primary in the URL";
-    return {postgres::checked_by_server(statements(), "server"), std::move(writes)};
+    return {postgres::run_server_side_check(statements(), "server"), std::move(writes)};
   }
 
   std::optional<OtherReaders> other_readers(const std::string& table) override {
     const std::string quoted = statements().driver().dialect->quoted_table(table);
-    OtherReaders others{.publications = texts_of(statements().get(kOthersPublications).add(quoted))};
+    OtherReaders others{.publications = texts_of(statements().get(kForeignPublicationsSql).add(quoted))};
     const bool has_debeziums = others.publications == std::vector<std::string>{"dbz_publication"};
-    for (const backends::Query row(statements().get(kOthersSlots)); row->next();)
+    for (const backends::Query row(statements().get(kForeignSlotsSql)); row->next();)
       if (row->text(1) != "pgoutput" || !others.publications.empty())
         others.slots.push_back(
             {std::string(row->text(0)), has_debeziums || row->integer(2) != 0, std::string(row->text(3))});
     return others;
   }
 
-  std::vector<Finding> rights_before_init(const std::string& table, const std::string& status) override {
+  std::vector<Finding> check_init_privileges(const std::string& table, const std::string& status) override {
     const std::string quoted = statements().driver().dialect->quoted_table(table);
     const std::string_view rights = status.empty() ? "SELECT, TRIGGER" : "SELECT, UPDATE";
-    const backends::Query row(statements().get(kPostgresLacks).add(schema_, quoted, rights));
+    const backends::Query row(statements().get(kMissingPrivilegesSql).add(schema_, quoted, rights));
     (void)row->next();
     const std::string role(row->text(0));
     Finding finding{Finding::Level::warning, "rights", role + " lacks ", {}};

@@ -11,7 +11,7 @@ namespace {
 class SurveyedSqlite final : public ISurveyedDatabase {
  public:
   explicit SurveyedSqlite(const SqliteOptions& options)
-      : is_there_(sqlite::is_on_disk(options.path)), connection_(is_there_ ? options : in_memory(options)) {}
+      : file_exists_(sqlite::is_on_disk(options.path)), connection_(file_exists_ ? options : in_memory(options)) {}
 
   backends::Statements& statements() override { return connection_.statements(); }
 
@@ -22,10 +22,11 @@ class SurveyedSqlite final : public ISurveyedDatabase {
 
   std::vector<Finding> server_findings() override {
     const std::string version = first_text(statements().get("SELECT sqlite_version()")).value_or("");
-    return {{Finding::Level::ok, "server", "SQLite " + version + (is_there_ ? "" : "; `init` creates the file"), {}}};
+    return {
+        {Finding::Level::ok, "server", "SQLite " + version + (file_exists_ ? "" : "; `init` creates the file"), {}}};
   }
 
-  std::vector<Finding> rights_before_init(const std::string& /*table*/, const std::string& /*status*/) override {
+  std::vector<Finding> check_init_privileges(const std::string& /*table*/, const std::string& /*status*/) override {
     return {};
   }
 
@@ -40,7 +41,7 @@ class SurveyedSqlite final : public ISurveyedDatabase {
     return options;
   }
 
-  bool is_there_;
+  bool file_exists_;
   sqlite::Connection connection_;
 };
 

@@ -90,12 +90,13 @@ class Survey {
     // The log of a table that is yet to be created has nothing to show.
     Url of_source = url_;
     of_source.query.insert(of_source.query.end(), log_options_.query.begin(), log_options_.query.end());
-    const LogSurvey log = outbox_.is_there ? survey_log(of_source, outbox_) : LogSurvey{};
+    const LogSurvey log = outbox_.table_exists ? survey_log(of_source, outbox_) : LogSurvey{};
     // Polling would leave behind what only a slot has, so what keeps that from being read is an error.
     const bool needs_log = !log_options_.query.empty();
     if (needs_log && log.findings.empty())
       throw ConfigError("slot= and publication= need an outbox table that is there, and a log that can be followed");
-    result_.follows_log = needs_log || (!has_status() && !outbox_.is_served && log.obstacle.level == Level::ok);
+    result_.follows_log =
+        needs_log || (!has_status() && !outbox_.has_delivery_table && log.obstacle.level == Level::ok);
     if (result_.follows_log) {
       url_ = log.url;
       // The server's replica will do for its log, and what a relay would write there does not count.
@@ -103,10 +104,10 @@ class Survey {
       for (const Finding& finding : log.findings) add(finding);
     } else {
       if (outbox_.model_with_own_delivery_table) result_.table = context_.table = outbox_.model_with_own_delivery_table;
-      add_rights();
+      add_privilege_findings();
     }
     choose_zone();
-    add_reason(log.obstacle);
+    add_delivery_method_finding(log.obstacle);
     result_.url = url_.to_string();
     return std::move(result_);
   }
@@ -134,8 +135,8 @@ class Survey {
     result_.table_name = outbox_.name;
     result_.has_topic = outbox_.has_topic;
     result_.has_integer_key = outbox_.has_integer_key;
-    result_.is_applications_table = outbox_.is_applications;
-    const std::string seen = !outbox_.is_there            ? "there is no outbox yet; `init` creates " + outbox_.name
+    result_.is_applications_table = outbox_.is_application_owned;
+    const std::string seen = !outbox_.table_exists        ? "there is no outbox yet; `init` creates " + outbox_.name
                              : !outbox_.is_existing_table ? outbox_.name + " is there"
                              : outbox_.layout.empty()     ? outbox_.name + " is there, and fits its description"
                                                       : outbox_.name + " is there, with the layout " + outbox_.layout;
@@ -153,9 +154,9 @@ class Survey {
 
   // A connector writes no status, so a table that has one is not a connector's unless the user says so.
   void find_connector() {
-    if (!outbox_.is_there || url_.scheme == "sqlite") return;
+    if (!outbox_.table_exists || url_.scheme == "sqlite") return;
     const std::string* wanted = log_options_.option("slot");
-    if (wanted == nullptr && (has_status() || outbox_.is_served)) return;
+    if (wanted == nullptr && (has_status() || outbox_.has_delivery_table)) return;
     if (const std::optional<OtherReaders> others = database_->other_readers(outbox_.name)) {
       if (const std::optional<ForeignSlot> slot = connector_slot(*others, wanted)) plan_slot_takeover(*slot, *others);
     } else if (outbox_.layout == "debezium" && existing() != "deliver") {
@@ -190,14 +191,14 @@ class Survey {
            "if a Debezium connector sends its rows, leave it running, and run this again with existing=skip in the "
            "URL (docs/recipes/replace-debezium.md)",
            {}});
-    else if (result_.takeover == Takeover::none && outbox_.is_applications && !outbox_.is_served)
+    else if (result_.takeover == Takeover::none && outbox_.is_application_owned && !outbox_.has_delivery_table)
       add({Level::ok, "sender", "turn off whatever else sends its rows, or their events arrive twice", {}});
     if (result_.takeover != Takeover::none && existing() == "skip")
       add({Level::ok,
            "existing",
            "the rows that are there are taken as sent by the connector, unless the URL says existing=deliver",
            {}});
-    if (!has_status() && !outbox_.is_served && existing().empty())
+    if (!has_status() && !outbox_.has_delivery_table && existing().empty())
       add({Level::ok,
            "existing",
            "the rows that are there will be delivered too, unless the URL says existing=skip",
@@ -205,16 +206,16 @@ class Survey {
   }
 
   /// A preset has no use for the indexes that MySQL gets by default, so a store that lacks them is ready.
-  [[nodiscard]] Url with_lean_indexes() const {
+  [[nodiscard]] Url url_with_lean_indexes() const {
     Url url = url_;
     if (url.option("indexes") == nullptr) url.query.emplace_back("indexes", "lean");
     return url;
   }
 
-  void add_rights() {
+  void add_privilege_findings() {
     // An account that may not see Waybill's tables can't tell, and learns below what it lacks.
-    const bool is_ready = backends::tolerating({ErrorCode::denied},
-                                               [&] { return !database_->needs_init(with_lean_indexes(), context_); });
+    const bool is_ready = backends::tolerating(
+        {ErrorCode::denied}, [&] { return !database_->needs_init(url_with_lean_indexes(), context_); });
     if (is_ready) {
       const auto store = stores_.open(url_.to_string(), context_);
       result_.preset = read_rules(*store).value("preset");
@@ -222,7 +223,7 @@ class Survey {
         if (finding.name == "rights") add(std::move(finding));
       return;
     }
-    for (Finding& finding : database_->rights_before_init(outbox_.name, outbox_.status)) add(std::move(finding));
+    for (Finding& finding : database_->check_init_privileges(outbox_.name, outbox_.status)) add(std::move(finding));
   }
 
   /// A user's table is read in the server's zone anyway. A store that exists keeps its zone, since `init` would
@@ -236,7 +237,7 @@ class Survey {
       add({Level::warning, "driver-zone",
            "the URL's driver writes times in " + driver_zone_->name() + ", and NOW() in " + zone->name,
            "if your rows get their times from the application, add time_zone=" + driver_zone_->name()});
-    else if (driver_zone_ && zone->is_partial)
+    else if (driver_zone_ && zone->is_seasonal_offset)
       zone = ServerZone{driver_zone_->name(), zone->offset};
     const std::string seen = "the server's is " + (zone->is_utc ? "UTC" : zone->name);
     const auto is_store = [&] { return backends::schema_version(database_->statements()) != 0; };
@@ -244,7 +245,7 @@ class Survey {
     if (backends::tolerating({ErrorCode::denied}, is_store))
       return add({Level::ok, "time-zone", seen + "; the store keeps the zone that it has", {}});
     url_.query.emplace_back("time_zone", zone->name);
-    if (zone->is_partial)
+    if (zone->is_seasonal_offset)
       return add({Level::warning, "time-zone", seen + " today, and has daylight saving time",
                   "before `init`, write the zone's name for time_zone, as in time_zone=Europe/Berlin"});
     add({Level::ok,
@@ -253,7 +254,7 @@ class Survey {
          {}});
   }
 
-  void add_reason(const Finding& obstacle) {
+  void add_delivery_method_finding(const Finding& obstacle) {
     const bool has_log = obstacle.level == Level::ok;
     Finding finding{Level::ok, "method", {}, {}};
     if (result_.takeover == Takeover::slot) {
@@ -266,9 +267,9 @@ class Survey {
       result_.reason = url_.scheme == "sqlite"
                            ? "SQLite has no log, and a commit wakes the relay"
                            : "it has a status, so your SQL sees each event's state, and no log has to be kept";
-      if (outbox_.is_there && url_.scheme != "sqlite")
+      if (outbox_.table_exists && url_.scheme != "sqlite")
         add({Level::ok, "log", has_log ? "could be followed" : "can't be followed: " + obstacle.detail, {}});
-    } else if (outbox_.is_served) {
+    } else if (outbox_.has_delivery_table) {
       result_.reason = "`init` has already set it up for that, with a trigger that copies its rows";
     } else {
       result_.reason =

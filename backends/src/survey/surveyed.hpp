@@ -16,14 +16,14 @@ struct ServerZone {
   std::string name;  ///< The store's option `time_zone` takes it.
   Duration offset{};
   bool is_utc{false};
-  bool is_partial{false};  ///< The name is today's offset of a zone with daylight saving time.
+  bool is_seasonal_offset{false};  ///< The name is today's offset of a zone with daylight saving time.
 };
 
 /// A logical replication slot that Waybill has not made.
 struct ForeignSlot {
   std::string name;
-  bool is_debeziums{false};  ///< Its reader, its name, its plugin or the table's publication says so.
-  std::string obstacle{};    ///< Says why Waybill can't read it, or is empty.
+  bool belongs_to_debezium{false};  ///< Its reader, its name, its plugin or the table's publication says so.
+  std::string obstacle{};           ///< Says why Waybill can't read it, or is empty.
 };
 
 /// What other programs have on the server to read a table's inserts.
@@ -46,8 +46,8 @@ class ISurveyedDatabase {
   [[nodiscard]] virtual std::optional<OtherReaders> other_readers(const std::string& /*table*/) { return std::nullopt; }
   /// Says whether this account could run `init` and then deliver from the table, which may be yet to be created. An
   /// empty `status` column means that the table is never updated.
-  [[nodiscard]] virtual std::vector<Finding> rights_before_init(const std::string& table,
-                                                                const std::string& status) = 0;
+  [[nodiscard]] virtual std::vector<Finding> check_init_privileges(const std::string& table,
+                                                                   const std::string& status) = 0;
   /// Returns whether `init` has anything to do. Throws what `init` would throw for a table that does not fit.
   [[nodiscard]] virtual bool needs_init(const Url& url, const OpenContext& context) = 0;
 };

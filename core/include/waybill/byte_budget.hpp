@@ -20,19 +20,19 @@ namespace waybill {
 /// Counts the bytes of events against one limit.
 class ByteBudget {
  public:
-  explicit ByteBudget(std::size_t most = 0) noexcept : left_(most != 0 ? most : kUnbounded) {}
+  explicit ByteBudget(std::size_t most = 0) noexcept : bytes_left_(most != 0 ? most : kUnbounded) {}
 
-  void take(const EventContent& event) noexcept { left_ -= std::min(left_, content_bytes(event)); }
-  [[nodiscard]] bool spent() const noexcept { return left_ == 0; }
-  [[nodiscard]] std::size_t left() const noexcept { return left_; }
+  void take(const EventContent& event) noexcept { bytes_left_ -= std::min(bytes_left_, content_bytes(event)); }
+  [[nodiscard]] bool spent() const noexcept { return bytes_left_ == 0; }
+  [[nodiscard]] std::size_t left() const noexcept { return bytes_left_; }
   /// Returns how many more events of `each` bytes fit.
   [[nodiscard]] std::size_t room_for(std::size_t each) const noexcept {
-    return spent() ? 0 : (left_ - 1) / std::max<std::size_t>(each, 1) + 1;
+    return spent() ? 0 : (bytes_left_ - 1) / std::max<std::size_t>(each, 1) + 1;
   }
 
  private:
   static constexpr std::size_t kUnbounded = std::numeric_limits<std::size_t>::max();
-  std::size_t left_;
+  std::size_t bytes_left_;
 };
 
 /// Returns true if query() stopped at the page's limit of events or bytes, so that more events may follow.
@@ -48,26 +48,27 @@ class ClaimBudget {
  public:
   ClaimBudget() = default;
   explicit ClaimBudget(const ClaimRequest& request) noexcept
-      : whole_(request.max_bytes), per_place_(request.max_bytes == 0 ? 0 : request.max_bytes / request.limit + 1) {}
+      : claim_budget_(request.max_bytes),
+        bytes_per_event_slot_(request.max_bytes == 0 ? 0 : request.max_bytes / request.limit + 1) {}
 
   // A claim makes several passes over the table. Each of these three methods starts one, and sets its budget, pass().
   // Retries and scheduled events first get a share, in proportion to their `places` in the batch. New events get the
   // rest, and what they leave is then "lent" to the first two kinds.
-  void begin_share(std::size_t places) noexcept { pass_ = ByteBudget(places * per_place_); }
-  void begin_new() noexcept { pass_ = whole_.spent() ? ByteBudget(1) : whole_; }
-  void begin_lending() noexcept { pass_ = whole_; }
+  void begin_share(std::size_t places) noexcept { pass_budget_ = ByteBudget(places * bytes_per_event_slot_); }
+  void begin_new() noexcept { pass_budget_ = claim_budget_.spent() ? ByteBudget(1) : claim_budget_; }
+  void begin_lending() noexcept { pass_budget_ = claim_budget_; }
 
   void take(const EventContent& event) noexcept {
-    whole_.take(event);
-    pass_.take(event);
+    claim_budget_.take(event);
+    pass_budget_.take(event);
   }
-  [[nodiscard]] const ByteBudget& pass() const noexcept { return pass_; }
-  [[nodiscard]] const ByteBudget& whole() const noexcept { return whole_; }
+  [[nodiscard]] const ByteBudget& pass() const noexcept { return pass_budget_; }
+  [[nodiscard]] const ByteBudget& whole() const noexcept { return claim_budget_; }
 
  private:
-  ByteBudget whole_;
-  ByteBudget pass_;
-  std::size_t per_place_{0};
+  ByteBudget claim_budget_;
+  ByteBudget pass_budget_;
+  std::size_t bytes_per_event_slot_{0};
 };
 
 }  // namespace waybill

@@ -98,12 +98,12 @@ struct LogFeed {
 class LogInUse : public StorageError {
  public:
   LogInUse(const std::string& what, LogFeed recorded)
-      : StorageError(ErrorCode::busy, what), recorded_(std::move(recorded)) {}
+      : StorageError(ErrorCode::busy, what), current_reader_(std::move(recorded)) {}
   /// Returns who that is by the log's record. Without a record, the texts are empty.
-  [[nodiscard]] const LogFeed& recorded() const noexcept { return recorded_; }
+  [[nodiscard]] const LogFeed& recorded() const noexcept { return current_reader_; }
 
  private:
-  LogFeed recorded_;
+  LogFeed current_reader_;
 };
 
 /// The current state of a delayed event's row, which the application may have changed since the insert was read.

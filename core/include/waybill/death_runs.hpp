@@ -18,9 +18,9 @@ class DeathRuns {
   [[nodiscard]] std::string died(const Event& event, const Outcome& outcome);
 
  private:
-  std::size_t of_route_{0};
+  std::size_t route_dead_streak_{0};
   EndpointFields fields_;
-  std::map<Endpoint, std::size_t> by_endpoint_;
+  std::map<Endpoint, std::size_t> dead_streak_by_endpoint_;
 };
 using ConsecutiveDeadLetters = DeathRuns;  ///< New code should use this name.
 

@@ -74,19 +74,21 @@ class EndpointQuota {
   /// Counts the event that allows() has just accepted.
   void take();
   /// Says whether the events that are asked for from now on have the status `failed`.
-  void ask_for_retries(bool are_retries) noexcept { are_retries_ = are_retries; }
+  void ask_for_retries(bool are_retries) noexcept { is_claiming_retries_ = are_retries; }
   /// Returns how many more of those the claim may take at most, so that a search for them can end early.
   [[nodiscard]] std::size_t retries_left();
 
  private:
   [[nodiscard]] bool allows_retry(const RetryLimits& limits, const Endpoint& endpoint);
 
-  bool are_retries_{false};
-  std::array<const std::size_t*, 2> asked_retries_{};  ///< The RetryLimits of the event allowed last, if any.
+  bool is_claiming_retries_{false};
+  std::array<const std::size_t*, 2>
+      last_allowed_retry_limits_{};  ///< The RetryLimits of the event allowed last, if any.
   const RouteFilter* routes_{nullptr};
-  const std::size_t* asked_{nullptr};                ///< The limit of the event allowed last, if any.
-  std::map<const std::size_t*, std::size_t> taken_;  ///< The map counts the events taken under each limit.
-  std::size_t probes_{0};
+  const std::size_t* last_allowed_limit_{nullptr};  ///< The limit of the event allowed last, if any.
+  std::map<const std::size_t*, std::size_t>
+      claimed_count_by_limit_;  ///< The map counts the events taken under each limit.
+  std::size_t probes_claimed_{0};
 };
 
 }  // namespace waybill

@@ -88,7 +88,7 @@ class EndpointBreakers {
     std::vector<std::string> recovered{};   ///< These were failing before the batch, and no longer are.
   };
 
-  explicit EndpointBreakers(BreakerOptions options = {}) : options_(options), turns_(options) {}
+  explicit EndpointBreakers(BreakerOptions options = {}) : options_(options), host_breaker_(options) {}
 
   /// Returns the limits for a claim of `batch` events, or nullptr if all endpoints are up.
   [[nodiscard]] std::shared_ptr<const EndpointLimits> limits(std::size_t batch, Timestamp now);
@@ -148,16 +148,20 @@ class EndpointBreakers {
   BreakerOptions options_;
   Probing probing_;
   EndpointFields fields_;
-  std::set<Endpoint> failed_;         ///< The first few at which events have failed since the last delivery to any.
-  bool has_unplaced_failure_{false};  ///< Since then, an event has also failed at no endpoint that is remembered.
+  std::set<Endpoint>
+      recently_failed_endpoints_;  ///< The first few at which events have failed since the last delivery to any.
+  bool has_failure_without_endpoint_{
+      false};  ///< Since then, an event has also failed at no endpoint that is remembered.
   Entries entries_;
-  std::uint64_t recoveries_{0};
-  Breaker turns_;              ///< The breaker is closed while the host answers, and else times the next turn.
-  Endpoint turn_;              ///< This endpoint has the turn, or had it last.
-  bool turn_open_{false};      ///< The probe of that turn has not failed yet.
-  bool newcomer_next_{false};  ///< The next turn is left to an endpoint that is not paused.
-  std::size_t silent_{0};      ///< The number of endpoints that have not answered since the host last did.
-  std::optional<Timestamp> nothing_since_;  ///< The time is the first pause since an event was delivered or refused.
+  std::uint64_t limit_raise_count_{0};
+  Breaker host_breaker_;               ///< The breaker is closed while the host answers, and else times the next turn.
+  Endpoint host_probe_endpoint_;       ///< This endpoint has the turn, or had it last.
+  bool is_host_probe_pending_{false};  ///< The probe of that turn has not failed yet.
+  bool probe_unpaused_endpoint_next_{false};  ///< The next turn is left to an endpoint that is not paused.
+  std::size_t unresponsive_endpoint_count_{
+      0};  ///< The number of endpoints that have not answered since the host last did.
+  std::optional<Timestamp>
+      no_response_since_;  ///< The time is the first pause since an event was delivered or refused.
 };
 
 }  // namespace waybill

@@ -69,13 +69,13 @@ class Janitor {
   void count_days(std::size_t& total);
 
   IEventRepository& store_;
-  IStoreCare* care_;
+  IStoreCare* store_maintenance_;
   JanitorOptions options_;
-  Rest rest_;
-  std::string note_;
-  std::string turn_{};  ///< The text that this cleaner last stored to say that the work is its own.
-  bool ended_{false};   ///< The running pass has been ended.
-  bool has_days_{true};
+  Rest pause_between_steps_;
+  std::string lease_entry_name_;
+  std::string own_lease_text_{};  ///< The text that this cleaner last stored to say that the work is its own.
+  bool is_pass_ended_{false};     ///< The running pass has been ended.
+  bool store_has_daily_counts_{true};
 };
 
 // These are the names to use in new code.

@@ -78,7 +78,7 @@ class OutageWatch {
   /// StorageError is logged and delays no pause. Returns whether there may be new work.
   bool look(IEventRepository& store, Duration stopwatch);
   /// Makes look() read what other relays have recorded, once the second has passed. Call it when events are claimed.
-  void expect_news() noexcept { expects_news_ = true; }
+  void expect_news() noexcept { should_reread_store_ = true; }
   /// Works like look(), but does not wait for the second to pass. Call it at the end of a run.
   void last_look(IEventRepository& store);
   /// Returns the stopwatch time at which look() has work even if no gate changes, or nullopt if it has none.
@@ -86,7 +86,7 @@ class OutageWatch {
 
  private:
   class Impl;
-  std::atomic<bool> expects_news_{false};
+  std::atomic<bool> should_reread_store_{false};
   mutable std::mutex mutex_;
   std::unique_ptr<Impl> impl_;
 };

@@ -26,7 +26,8 @@ class PartitionLease {
     bool wanted{true};  ///< A relay that can't deliver leaves the route's partitions to the others.
     /// Partitions with deliveries under way. They may leave held(), but no other relay gets them until a later renewal.
     Partitions busy{0};
-    bool takes_rest{false};  ///< Without `wanted`: it takes the free ones for as long as no other relay wants any.
+    bool takes_unwanted_partitions{
+        false};  ///< Without `wanted`: it takes the free ones for as long as no other relay wants any.
   };
   /// What the last renewal has brought for one route.
   struct Share {
@@ -66,13 +67,15 @@ class PartitionLease {
   /// Reports who holds leases, without taking any. It writes only to correct the leases after a step of the clock.
   [[nodiscard]] Holders look(IEventRepository& store);
 
-  [[nodiscard]] std::size_t routes() const noexcept { return shares_.size(); }
-  [[nodiscard]] const Share& share(std::size_t route) const { return shares_[route]; }
-  [[nodiscard]] Partitions gained() const noexcept { return shares_.front().gained; }
-  [[nodiscard]] Partitions kept() const noexcept { return shares_.front().kept; }
+  [[nodiscard]] std::size_t routes() const noexcept { return share_by_route_.size(); }
+  [[nodiscard]] const Share& share(std::size_t route) const { return share_by_route_[route]; }
+  [[nodiscard]] Partitions gained() const noexcept { return share_by_route_.front().gained; }
+  [[nodiscard]] Partitions kept() const noexcept { return share_by_route_.front().kept; }
   /// The result is valid for half of `length` from the start of the last renew() that succeeded.
-  [[nodiscard]] Partitions held(std::size_t route = 0) const noexcept { return {held_[route].load()}; }
-  [[nodiscard]] const std::string& note_name() const noexcept { return note_; }
+  [[nodiscard]] Partitions held(std::size_t route = 0) const noexcept {
+    return {held_partitions_by_route_[route].load()};
+  }
+  [[nodiscard]] const std::string& note_name() const noexcept { return lease_entry_name_; }
   /// Returns the partitions that no other relay has taken from this one, even if the lease has run out.
   [[nodiscard]] Partitions own_in(std::string_view note, std::size_t route = 0) const;
   /// Returns whether the note has another relay's lease that has not run out.
@@ -84,13 +87,13 @@ class PartitionLease {
   /// Reads the leases, corrects them for a step of the clock, and stores them if that or `edit` has changed any.
   void edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit);
 
-  std::string note_;
+  std::string lease_entry_name_;
   std::string owner_;
-  Duration length_;
+  Duration lease_duration_;
   std::function<Duration()> stopwatch_;
-  StepDetector steps_;
-  std::vector<std::atomic<std::uint64_t>> held_;
-  std::vector<Share> shares_;
+  StepDetector clock_step_detector_;
+  std::vector<std::atomic<std::uint64_t>> held_partitions_by_route_;
+  std::vector<Share> share_by_route_;
 };
 
 }  // namespace waybill

@@ -41,15 +41,16 @@ class PlainCharacters {
   /// Returns the set of all bytes except control characters, the percent sign and `special`.
   [[nodiscard]] static constexpr PlainCharacters all_but(std::string_view special) {
     PlainCharacters all("");
-    for (unsigned byte = ' '; byte < all.plain_.size(); ++byte) all.plain_[byte] = byte != 0x7F && byte != '%';
+    for (unsigned byte = ' '; byte < all.is_left_unescaped_.size(); ++byte)
+      all.is_left_unescaped_[byte] = byte != 0x7F && byte != '%';
     for (const char c : special) all.set(c, false);
     return all;
   }
-  [[nodiscard]] constexpr bool has(char c) const noexcept { return plain_[static_cast<unsigned char>(c)]; }
+  [[nodiscard]] constexpr bool has(char c) const noexcept { return is_left_unescaped_[static_cast<unsigned char>(c)]; }
 
  private:
-  constexpr void set(char c, bool plain) { plain_[static_cast<unsigned char>(c)] = plain; }
-  std::array<bool, 256> plain_{};
+  constexpr void set(char c, bool plain) { is_left_unescaped_[static_cast<unsigned char>(c)] = plain; }
+  std::array<bool, 256> is_left_unescaped_{};
 };
 
 /// Appends the text to `out` for use in a URL or a header, with %XX for each byte that is not in `plain`.

@@ -31,18 +31,20 @@ namespace contract {
 /// Each public method is one rule. An event's aggregate is the first letter of its number.
 class TransportRules {
  public:
-  TransportRules(const MakeTransport& make, Duration budget) : tested_(make()), budget_(budget) {}
+  TransportRules(const MakeTransport& make, Duration budget) : transport_under_test_(make()), budget_(budget) {}
 
   void delivers_in_order() {
     expect(deliver({event("A1"), event("B1"), event("A2"), event("C1"), event("B2")}) == "+++++", "five deliveries");
-    expect(tested_->arrived() == Names{"A1", "B1", "A2", "C1", "B2"}, "their arrival in that order");
-    expect(tested_->transport().finished().empty(), "finished() to be empty");
+    expect(transport_under_test_->arrived() == Names{"A1", "B1", "A2", "C1", "B2"}, "their arrival in that order");
+    expect(transport_under_test_->transport().finished().empty(), "finished() to be empty");
   }
-  void takes_empty_batch() { expect(deliver({}).empty() && tested_->arrived().empty(), "no outcome and no arrival"); }
+  void takes_empty_batch() {
+    expect(deliver({}).empty() && transport_under_test_->arrived().empty(), "no outcome and no arrival");
+  }
   void stops_aggregate() {
     expect(deliver({event("A1"), event("B1"), bad("A2"), event("A3"), event("B2"), bad("A4")}) == "++-.+.",
            "not_attempted for the rest of that aggregate, and delivery for the others");
-    expect(tested_->arrived() == Names{"A1", "B1", "B2"}, "only the delivered events to arrive");
+    expect(transport_under_test_->arrived() == Names{"A1", "B1", "B2"}, "only the delivered events to arrive");
   }
   void tells_aggregate_types_apart() {
     std::vector events{bad("A1"), event("A2")};
@@ -50,7 +52,8 @@ class TransportRules {
     expect(deliver(events) == "-+", "the event of the other type to be delivered");
   }
   void gives_reasons() {
-    for (const Outcome& outcome : tested_->transport().deliver(std::vector{bad("A1"), event("A2")}, budget_))
+    for (const Outcome& outcome :
+         transport_under_test_->transport().deliver(std::vector{bad("A1"), event("A2")}, budget_))
       expect(!outcome.reason.empty() && outcome.reason.find("4711") == std::string::npos,
              "a reason without the payload");
   }
@@ -58,14 +61,14 @@ class TransportRules {
     budget_ = Duration{0};
     const std::vector events{event("A1"), event("B1"), event("A2")};
     const std::string outcomes = deliver(events);
-    const Names arrived = tested_->arrived();
+    const Names arrived = transport_under_test_->arrived();
     for (std::size_t at = 0; at < events.size(); ++at)
       expect(outcomes[at] != '+' || std::count(arrived.begin(), arrived.end(), events[at].event_no) == 1,
              "each delivered event to have arrived once");
   }
   void forgets_failures() {
     expect(deliver({bad("A1")}) == "-" && deliver({event("A2")}) == "+", "a delivery in the next batch");
-    expect(tested_->arrived() == Names{"A2"}, "its arrival");
+    expect(transport_under_test_->arrived() == Names{"A2"}, "its arrival");
   }
 
  private:
@@ -94,13 +97,13 @@ class TransportRules {
   /// Returns a character for each outcome: `+` delivered, `-` failed or rejected, `!` unavailable, `.` not attempted.
   std::string deliver(const std::vector<Event>& events) {
     std::string outcomes;
-    for (const Outcome& outcome : tested_->transport().deliver(events, budget_))
+    for (const Outcome& outcome : transport_under_test_->transport().deliver(events, budget_))
       outcomes += std::string_view("+--!.").at(static_cast<std::size_t>(outcome.kind));
     expect(outcomes.size() == events.size(), "one outcome for each event");
     return outcomes;
   }
 
-  std::unique_ptr<TransportUnderTest> tested_;
+  std::unique_ptr<TransportUnderTest> transport_under_test_;
   Duration budget_;
   std::int64_t last_id_{1'000'000};
 };

@@ -45,7 +45,7 @@ AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& stor
 /// the count is then extrapolated.
 std::uint64_t deliveries_per_minute(const AttemptsWithIds& attempts, Timestamp now) {
   constexpr Duration kMinute = std::chrono::minutes{1};
-  constexpr std::size_t kLinesOfFullRing = subscribed::kPagesPerRing;  // A page holds one line at least.
+  constexpr std::size_t kLinesOfFullRing = subscribed::kHistoryPagesPerRing;  // A page holds one line at least.
   std::uint64_t events = 0;
   std::size_t lines = 0;
   Duration reach{1};

@@ -13,8 +13,8 @@ namespace waybill {
 namespace cause {
 namespace {
 
-constexpr std::size_t kLongestCode = 6;
-constexpr std::size_t kShortestToken = 8;  // A shorter word is never taken for a random token.
+constexpr std::size_t kMaxErrorCodeLength = 6;
+constexpr std::size_t kMinRandomTokenLength = 8;  // A shorter word is never taken for a random token.
 constexpr auto kWordsBeforeErrorCodes = std::to_array<std::string_view>(
     {"http", "http/1.1", "http/2", "status", "code", "signal", "errno", "error", "sqlstate"});
 constexpr auto kCalendarWords =
@@ -54,7 +54,7 @@ bool ends_in_id_label(std::string_view before) {
 /// Recognizes a random token that happens to have no digit.
 bool looks_like_random_token(std::string_view word) {
   word.remove_prefix(word.find_last_of("-_") + 1);
-  if (word.size() < kShortestToken) return false;
+  if (word.size() < kMinRandomTokenLength) return false;
   if (word.find_first_not_of("abcdef") == std::string_view::npos) return true;
   const auto capitals = static_cast<std::size_t>(std::count_if(word.begin(), word.end(), is_upper));
   const bool is_class = word.ends_with("Error") || word.ends_with("Exception");
@@ -73,7 +73,7 @@ bool varies_between_events(const EventSummary& event, std::size_t at, std::strin
   if (std::any_of(word.begin(), word.end(), is_digit)) {
     const std::string_view after = event.fail_reason.substr(at + word.size());
     const bool is_of_time = after.size() > 1 && (after[0] == ':' || after[0] == '/') && is_digit(after[1]);
-    return word.size() > kLongestCode || is_of_time || !ends_in_error_code_label(before);
+    return word.size() > kMaxErrorCodeLength || is_of_time || !ends_in_error_code_label(before);
   }
   return word == event.event_no || word == event.aggregate_id || word == event.trace_id ||
          word.find('@') != std::string_view::npos || looks_like_random_token(word) || is_part_of_date(word) ||
@@ -82,7 +82,7 @@ bool varies_between_events(const EventSummary& event, std::size_t at, std::strin
 
 /// Appends a star, unless only separators follow the previous one. So one star stands for all of `Fri, 25 Dec 2026
 /// 10:52:59`, or for a list of any length.
-void add_star(std::string& text) {
+void append_wildcard(std::string& text) {
   const std::size_t last = text.find_last_not_of(" ,:/-");
   if (last != std::string::npos && text[last] == '*')
     text.resize(last + 1);
@@ -104,7 +104,7 @@ std::string cause_of(const EventSummary& event) {
     }
     const std::string_view word = reason.substr(at, cause::word_length(reason.substr(at)));
     if (cause::varies_between_events(event, at, word))
-      cause::add_star(text);
+      cause::append_wildcard(text);
     else
       text += word;
     at += word.size();

@@ -22,8 +22,8 @@ namespace {
 /// Returns since when the oldest of some events has waited. `sample` has the first of those events. `counted` is the
 /// store's own answer, which is the create_time of the smallest id, or empty if that event was delivered during the
 /// count.
-std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const std::vector<Event>& sample,
-                                      Timestamp now) {
+std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, const std::vector<Event>& sample,
+                                              Timestamp now) {
   if (sample.empty()) return counted;
   // If the store has found that its writers use a time zone west of its own, it has shifted `counted` by the
   // difference. Recover that shift, so that it can be applied to the sample too.
@@ -52,8 +52,8 @@ std::optional<Timestamp> longest_wait(std::optional<Timestamp> counted, const st
 /// Estimates since when the backlog has waited if the events in delivery records are left out, from the event that
 /// follows the last record. Returns nullopt if an unfinished event precedes the records. Events between the recorded
 /// ones are ignored, because finding them would mean reading up to half a million rows.
-std::optional<Timestamp> oldest_wait_after_delivery_records(IEventRepository& store,
-                                                            const std::vector<write_once::RecordName>& records) {
+std::optional<Timestamp> oldest_wait_after_delivery_records(
+    IEventRepository& store, const std::vector<write_once::DeliveryRecordName>& records) {
   const auto [first, last] = std::minmax_element(records.begin(), records.end(),
                                                  [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
   if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
@@ -63,11 +63,11 @@ std::optional<Timestamp> oldest_wait_after_delivery_records(IEventRepository& st
   return waiting_since(events.back());
 }
 
-void subtract_recorded_deliveries(IEventRepository& store, const std::vector<write_once::RecordName>& records,
+void subtract_recorded_deliveries(IEventRepository& store, const std::vector<write_once::DeliveryRecordName>& records,
                                   StoreCounts& counts) {
   Backlog& backlog = counts.backlog;
   counts.unwritten = 0;
-  for (const write_once::RecordName& record : records) counts.unwritten += record.events;
+  for (const write_once::DeliveryRecordName& record : records) counts.unwritten += record.events;
   counts.unwritten = std::min(counts.unwritten, backlog.pending);
   if (counts.unwritten == 0) return;
   backlog.pending -= counts.unwritten;
@@ -80,18 +80,19 @@ void subtract_recorded_deliveries(IEventRepository& store, const std::vector<wri
 }
 
 /// Runs `count`, which fills in the store's own figures, and corrects them. Returns the front of the backlog.
-std::vector<Event> count_and_correct(IEventRepository& store, StoreCounts& counts, const std::function<void()>& count) {
+std::vector<Event> count_with_corrections(IEventRepository& store, StoreCounts& counts,
+                                          const std::function<void()>& count) {
   // The records are read first, so that rows which are written meanwhile do not show as a backlog.
-  const std::vector<write_once::RecordName> records = write_once::pending_record_names(store);
+  const std::vector<write_once::DeliveryRecordName> records = write_once::pending_record_names(store);
   count();
   std::vector<Event> sample;
   if (counts.backlog.depth() > 0) sample = store.sample_backlog(admin::kBacklogSampleSize);
   const Timestamp now = store.now();
-  counts.backlog.oldest = longest_wait(counts.backlog.oldest, sample, now);
+  counts.backlog.oldest = oldest_waiting_since(counts.backlog.oldest, sample, now);
   std::vector<Event> pending;
   std::copy_if(sample.begin(), sample.end(), std::back_inserter(pending),
                [](const Event& event) { return event.publish_status == Status::pending; });
-  counts.stats.oldest_pending = longest_wait(counts.stats.oldest_pending, pending, now);
+  counts.stats.oldest_pending = oldest_waiting_since(counts.stats.oldest_pending, pending, now);
   subtract_recorded_deliveries(store, records, counts);
   return sample;
 }
@@ -108,7 +109,7 @@ Backlog aged_backlog(IEventQueries& store) {
   if (backlog.depth() == 0) return backlog;
   auto* const with_clock = dynamic_cast<IDeliveryStore*>(&store);
   const Timestamp now = with_clock != nullptr ? with_clock->now() : Timestamp::max();
-  backlog.oldest = longest_wait(backlog.oldest, store.sample_backlog(admin::kBacklogSampleSize), now);
+  backlog.oldest = oldest_waiting_since(backlog.oldest, store.sample_backlog(admin::kBacklogSampleSize), now);
   return backlog;
 }
 
@@ -122,7 +123,7 @@ bool has_readable_subscriptions([[maybe_unused]] IEventRepository& store) {
 }
 
 void count_backlog(IEventRepository& store, StoreCounts& counts) {
-  count_and_correct(store, counts, [&] {
+  count_with_corrections(store, counts, [&] {
     counts.backlog = store.backlog();
     counts.by_channel = store.backlog_by_channel();
   });
@@ -130,7 +131,7 @@ void count_backlog(IEventRepository& store, StoreCounts& counts) {
 
 StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
   StoreCounts counts{store.now()};
-  count_and_correct(store, counts, [&] {
+  count_with_corrections(store, counts, [&] {
     EventCounts all = store.count_all();
     counts.stats = all.stats;
     counts.backlog = all.backlog;
@@ -150,7 +151,7 @@ StoreCounts count_store(IEventRepository& store, const StatsRequest& request) {
 StoreCounts count_unfinished(IEventRepository& store) {
   StoreCounts counts{store.now()};
   Stats& stats = counts.stats;
-  const std::vector<Event> sample = count_and_correct(store, counts, [&] {
+  const std::vector<Event> sample = count_with_corrections(store, counts, [&] {
     const Backlog& backlog = counts.backlog = store.backlog();
     IStoreMaintenance* const maintenance = store.care();
     if (!backlog.dead || maintenance == nullptr || !maintenance->read_counters(stats)) stats = store.stats({});
@@ -171,7 +172,7 @@ void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
     if (!has_readable_subscriptions(store)) return counts.subscriptions.clear();
     std::map<std::string_view, const SubscriptionStats*> by_name;
     for (const SubscriptionStats& one : counts.subscriptions) by_name.emplace(one.subscription.name, &one);
-    for (subscribed::Condition& condition : subscribed::inspect_subscriptions(store)) {
+    for (subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store)) {
       SubscriptionStats& one = renewed.emplace_back(std::move(condition.stats));
       if (const auto old = by_name.find(one.subscription.name); old != by_name.end()) {
         const SubscriptionStats& counted = *old->second;

@@ -23,19 +23,19 @@ struct ErrorAdvice {
 /// The first entry that fits is used. The constants are Waybill's own words. The literals are those of protocols,
 /// libraries and servers, of which only the text is stored.
 constexpr auto kErrorAdvice = std::to_array<ErrorAdvice>({
-    {{kTheHandler, kAllHandlersHang, kServiceIsSilent}, "see the log of the service that has the handlers"},
+    {{kTheHandler, kAllHandlersHang, kHandlerServiceUnresponsive}, "see the log of the service that has the handlers"},
     {{kNoHandlerFor}, "give the service a handler for that type, or for * to ignore all other types"},
     {{kCannotStart}, "install the program, or correct its path and permissions for the relay's user"},
-    {{kNotAllowed}, "add it to the relay's allowed destinations, or give it another URL"},
+    {{kDestinationNotAllowed}, "add it to the relay's allowed destinations, or give it another URL"},
     {{kSubscribersAre}, "start the subscribers that its URL requires"},
     {{"oom command"}, "trim the streams that have been read, or raise Redis's maxmemory"},
     {{"wrongtype "}, "that key of Redis is not a stream: rename it, or put another name into the URL"},
-    {{kHasNotReturned}, "find what blocks its handler and restart the program, or raise its lease"},
+    {{kHandlerHasNotReturned}, "find what blocks its handler and restart the program, or raise its lease"},
     {{"noperm "}, "allow its user that command and that key in Redis's ACL"},
     {{kNotThePrimary, "read only replica", kClusterRedirections}, "put the stream's primary into its URL"},
-    {{kReplicasConfirmed}, "start the missing replicas, or lower replicas= in its URL"},
+    {{kTooFewReplicasConfirmed}, "start the missing replicas, or lower replicas= in its URL"},
     {{kNoAwsCredentials}, "give the relay AWS credentials, or mend the source of them that the error names"},
-    {{kNoSuchQueue, kValidAwsName}, "create it, or correct the region, account and name in its URL"},
+    {{kNoSuchQueue, kInvalidAwsName}, "create it, or correct the region, account and name in its URL"},
     {{kKmsKeyUnusable}, "enable the key, and allow the relay kms:GenerateDataKey and kms:Decrypt on it"},
     {{kClockDiffersFromAws}, "set the clock of the relay's machine, as with NTP"},
     {{"http 3"}, "put the address that it redirects to into its URL"},
@@ -51,7 +51,7 @@ constexpr auto kErrorAdvice = std::to_array<ErrorAdvice>({
     {{"refused"}, "nothing listens there: start the destination, or correct host and port in its URL"},
     {{kUntrustedCertificate, kOwnCertificateUnusable, "certificate"},
      "renew the certificate, or name its authority with ca_file= in its URL"},
-    {{kTlsFailed, kAuthoritiesUnreadable, kNoHttp, "tls ", "tls:", "is not http"},
+    {{kTlsFailed, kCaFileUnreadable, kResponseIsNotHttp, "tls ", "tls:", "is not http"},
      "check that the scheme and the port of its URL fit each other"},
     {{kNoWholeAnswer}, "the destination hangs or is slow: see its log, or raise timeout= in its URL"},
     {{kNoConnection, "timed out", "unreachable"}, "check that the host runs, and the network and firewall on the way"},
@@ -86,8 +86,9 @@ class AdviceWriter {
         return advice_for_outage();
       case failing:
         return std::string{cure_for(problem_.reason)} + "; then " +
-               command("retry", destination_.is_subscription ? "--status failed --subscription " + destination_key_
-                                                             : "--status failed --route " + destination_key_) +
+               quoted_command_line("retry", destination_.is_subscription
+                                                ? "--status failed --subscription " + destination_key_
+                                                : "--status failed --route " + destination_key_) +
                " tries the events at once";
       case paused:
         return resume_command() + " lets it deliver again";
@@ -99,18 +100,19 @@ class AdviceWriter {
         return "messages come faster than they are stored: check the store's load, or add a consumer";
       case source_unread:
         return "start the relay or `waybill consume` that reads it; " +
-               command("consume", "--forget " + shell_word(problem_.name)) + " if it is no longer in use";
+               quoted_command_line("consume", "--forget " + shell_word(problem_.name)) + " if it is no longer in use";
       case blocked:
         return send_now_command() + " makes that event due now, `waybill cancel` gives it up; then the others follow";
       case stale_lease:
         return "another relay takes over when the lease has run out; a shorter --lease shortens such waits";
       case no_route:
-        return "give the relay a route for them; " + command("list", "--status waiting --route none") + " shows them";
+        return "give the relay a route for them; " + quoted_command_line("list", "--status waiting --route none") +
+               " shows them";
       case not_due:
         return problem_.event_no.empty() ? "" : send_now_command() + " makes it due now";
       case overdue:
         if (destination_.is_subscription)
-          return command("list", "--status waiting --subscription " + destination_key_) +
+          return quoted_command_line("list", "--status waiting --subscription " + destination_key_) +
                  " shows them, and `waybill show` says why";
         [[fallthrough]];
       case behind:
@@ -130,35 +132,37 @@ class AdviceWriter {
   }
 
  private:
-  [[nodiscard]] std::string command(std::string_view verb, const std::string& words) const {
+  [[nodiscard]] std::string quoted_command_line(std::string_view verb, const std::string& words) const {
     return "`" + (command_spelling_ ? command_spelling_(verb) : "waybill " + std::string{verb}) + " " + words + "`";
   }
   [[nodiscard]] std::string resume_command() const {
-    return destination_.is_subscription ? command("subscriptions", "resume " + destination_key_)
-                                        : command("resume", destination_key_);
+    return destination_.is_subscription ? quoted_command_line("subscriptions", "resume " + destination_key_)
+                                        : quoted_command_line("resume", destination_key_);
   }
   /// A delivery that has not failed waits for its event's own time.
   [[nodiscard]] std::string send_now_command() const {
     const bool is_scheduled = problem_.reason.empty() && (problem_.until || problem_.kind == Problem::Kind::not_due);
-    return is_scheduled ? command("send", shell_operand(problem_.event_no)) : command("retry", event_arguments_);
+    return is_scheduled ? quoted_command_line("send", shell_operand(problem_.event_no))
+                        : quoted_command_line("retry", event_arguments_);
   }
 
   [[nodiscard]] std::string advice_for_outage() const {
     const std::string cure{cure_for(problem_.reason)};
     if (destination_.paused) return cure + "; a probe that gets through resumes it, and so does " + resume_command();
     return cure + "; a running relay keeps trying, at once after " +
-           command("try", (destination_.is_subscription ? "subscription:" : "") + destination_key_);
+           quoted_command_line("try", (destination_.is_subscription ? "subscription:" : "") + destination_key_);
   }
 
   [[nodiscard]] std::string advice_for_suspect_destination() const {
     const std::string whose = (destination_.is_subscription ? "--subscription " : "--route ") + destination_key_;
     return std::string{cure_for(problem_.reason)} + "; the events may be at fault instead, and " +
-           command("list", "--status failed " + whose) + " shows them";
+           quoted_command_line("list", "--status failed " + whose) + " shows them";
   }
 
   [[nodiscard]] std::string advice_for_waiting_event() const {
-    return problem_.event_no.empty() ? ""
-                                     : command("show", shell_operand(problem_.event_no)) + " says why that event waits";
+    return problem_.event_no.empty()
+               ? ""
+               : quoted_command_line("show", shell_operand(problem_.event_no)) + " says why that event waits";
   }
 
   [[nodiscard]] std::string advice_for_retention() const {
@@ -168,11 +172,12 @@ class AdviceWriter {
 
   [[nodiscard]] std::string advice_for_dead_events() const {
     if (!problem_.event_no.empty())
-      return command("retry", event_arguments_) + " gives it a fresh start, `waybill cancel` gives it up";
+      return quoted_command_line("retry", event_arguments_) + " gives it a fresh start, `waybill cancel` gives it up";
     if (destination_.is_subscription)
-      return command("list", "--status dead --group-by reason --subscription " + destination_key_) +
+      return quoted_command_line("list", "--status dead --group-by reason --subscription " + destination_key_) +
              " says why; then retry or cancel them";
-    return command("list", "--status dead --group-by reason,destination") + " says why; then retry or cancel them";
+    return quoted_command_line("list", "--status dead --group-by reason,destination") +
+           " says why; then retry or cancel them";
   }
 
   const Problem& problem_;

@@ -1,5 +1,5 @@
-// Implements DeliveryAccess, through which the operator's commands list, retry, cancel and replay the deliveries of
-// events to subscriptions.
+// Implements SubscriptionDeliveries, through which the operator's commands list, retry, cancel and replay the
+// deliveries of events to subscriptions.
 
 #include "admin/delivery_access.hpp"
 
@@ -18,13 +18,13 @@ using subscribed::Id;
 using subscribed::Ids;
 using subscribed::Recipients;
 using subscribed::Transaction;
-using DeliverySummaries = std::map<Id, std::vector<DeliveryAccess::DeliverySummary>>;
+using DeliverySummaries = std::map<Id, std::vector<SubscriptionDeliveries::DeliverySummary>>;
 
 /// Adds the subscription's deliveries of events that were fanned out to it. A delivery that is neither queued nor held
 /// has arrived.
 void add_fanned_out_deliveries(Transaction& txn, const subscribed::Definition& definition, const Ids& events,
                                DeliverySummaries& summaries) {
-  std::map<Id, DeliveryAccess::DeliverySummary> open;
+  std::map<Id, SubscriptionDeliveries::DeliverySummary> open;
   const std::string& name = definition.subscription.name;
   // The queue is read first, because on a server a delivery may move from there to the held rows between two queries.
   for (const Id event : txn.tables.queued_among(definition.id, events)) open[event] = {name};
@@ -32,13 +32,14 @@ void add_fanned_out_deliveries(Transaction& txn, const subscribed::Definition& d
     open[row.event] = {name, subscribed::delivery_of(row, nullptr).state, subscribed::has_begun(row)};
   for (const Id event : events)
     summaries[event].push_back(
-        open.try_emplace(event, DeliveryAccess::DeliverySummary{name, Delivery::State::delivered}).first->second);
+        open.try_emplace(event, SubscriptionDeliveries::DeliverySummary{name, Delivery::State::delivered})
+            .first->second);
 }
 
 void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySummaries& summaries) {
   Ids ids;
   for (const Event& event : events) ids.push_back(event.id);
-  subscribed::Marks marks = subscribed::marks_among(txn.tables, ids);
+  subscribed::FanOutRecords marks = subscribed::read_fan_out_records(txn.tables, ids);
   std::map<Id, Ids> given;  // by subscription
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
@@ -63,16 +64,16 @@ void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySumm
 
 }  // namespace
 
-subscribed::Catalog& DeliveryAccess::catalog() {
+subscribed::Catalog& SubscriptionDeliveries::catalog() {
   if (catalog_ == nullptr) catalog_ = std::make_shared<subscribed::Catalog>();
   return *catalog_;
 }
 
-std::vector<Event> DeliveryAccess::query(std::string_view name, const EventFilter& filter, const Page& page) {
+std::vector<Event> SubscriptionDeliveries::query(std::string_view name, const EventFilter& filter, const Page& page) {
   return query_deliveries(store_, catalog(), name, filter, page);
 }
 
-DeliverySummaries DeliveryAccess::deliveries_of(std::span<const Event> events) {
+DeliverySummaries SubscriptionDeliveries::deliveries_of(std::span<const Event> events) {
   DeliverySummaries summaries;
   read_txn(store_, catalog(), [&](Transaction& txn) {
     summaries.clear();
@@ -81,21 +82,21 @@ DeliverySummaries DeliveryAccess::deliveries_of(std::span<const Event> events) {
   return summaries;
 }
 
-void DeliveryAccess::update() { fan_out_all(store_, catalog()); }
+void SubscriptionDeliveries::update() { fan_out_all(store_, catalog()); }
 
-std::size_t DeliveryAccess::requeue(std::string_view name, std::span<const Id> events) {
+std::size_t SubscriptionDeliveries::requeue(std::string_view name, std::span<const Id> events) {
   std::size_t count = 0;
   write_txn(store_, catalog(), [&](Transaction& txn) {
     const Id subscription = txn.catalog.get(name).id;
     std::vector<Held> failed = txn.tables.held_among(subscription, events);
     std::erase_if(failed, [](const Held& row) { return !row.dead && row.attempts == 0; });
     count = failed.size();
-    subscribed::Queue(txn, subscription).revive(std::move(failed));
+    subscribed::Queue(txn, subscription).retry_now(std::move(failed));
   });
   return count;
 }
 
-std::size_t DeliveryAccess::cancel(std::string_view name, std::span<const Id> events, std::string_view reason) {
+std::size_t SubscriptionDeliveries::cancel(std::string_view name, std::span<const Id> events, std::string_view reason) {
   std::size_t count = 0;
   write_txn(store_, catalog(), [&](Transaction& txn) {
     const Id subscription = txn.catalog.get(name).id;
@@ -107,7 +108,7 @@ std::size_t DeliveryAccess::cancel(std::string_view name, std::span<const Id> ev
   return count;
 }
 
-Ids DeliveryAccess::replay(std::string_view name, std::span<const Id> events, bool dry_run) {
+Ids SubscriptionDeliveries::replay(std::string_view name, std::span<const Id> events, bool dry_run) {
   constexpr std::size_t kPayloadsAtOnce = 32;
   Ids queued;
   while (!events.empty()) {
@@ -118,9 +119,9 @@ Ids DeliveryAccess::replay(std::string_view name, std::span<const Id> events, bo
       const SubscriptionFilter& wants = definition.subscription.wants;
       const bool payloads = !wants.members.empty();
       if (payloads) count = std::min(count, kPayloadsAtOnce);
-      std::vector<Event> some = subscribed::events_among(txn.tables, {}, events.first(count), payloads);
+      std::vector<Event> some = subscribed::read_events_by_ids(txn.tables, {}, events.first(count), payloads);
       std::erase_if(some, [&](const Event& event) { return !wants.wants(event); });
-      wanted = subscribed::ids_in(some);
+      wanted = subscribed::event_ids_of(some);
       if (!dry_run) (void)requeue_wanted_events(txn, definition, std::move(some));
     };
     (dry_run ? subscribed::read_txn : subscribed::write_txn)(store_, catalog(), replay_some, false);

@@ -20,7 +20,7 @@ namespace waybill::admin {
 ///
 /// Each call of the public class Subscriptions reads all definitions, so a loop over the subscriptions would take
 /// quadratic time. This class reads them once. In a build without subscriptions, only store() may be called.
-class DeliveryAccess {
+class SubscriptionDeliveries {
  public:
   /// The state of one event's delivery to one subscription.
   struct DeliverySummary {
@@ -29,7 +29,7 @@ class DeliveryAccess {
     bool has_begun{false};
   };
 
-  explicit DeliveryAccess(IEventRepository& store) : store_(store) {}
+  explicit SubscriptionDeliveries(IEventRepository& store) : store_(store) {}
 
   [[nodiscard]] IEventRepository& store() const noexcept { return store_; }
 
@@ -58,9 +58,10 @@ class DeliveryAccess {
 
 /// Returns whether the event has succeeded on the route `subscriptions:`, which sends nothing itself and leaves
 /// delivery to the subscriptions.
-[[nodiscard]] bool is_handed_over(const std::vector<RouteState>& routes, const Event& event);
+[[nodiscard]] bool is_handed_to_subscriptions(const std::vector<RouteState>& routes, const Event& event);
 /// Like handover_of(), for up to a few hundred events. The result has an entry, by event id, for each event that was
 /// handed over.
-[[nodiscard]] std::map<std::int64_t, Handover> handovers_of(DeliveryAccess& access, std::span<const Event> events);
+[[nodiscard]] std::map<std::int64_t, Handover> handovers_of(SubscriptionDeliveries& access,
+                                                            std::span<const Event> events);
 
 }  // namespace waybill::admin

@@ -46,7 +46,7 @@ class EventExplainer {
 
   /// Adds what the event's own state explains. Returns true if the event is dead, so that no further explanation is
   /// needed.
-  bool add_state() {
+  bool explain_own_state() {
     const Timestamp now = inspector_.now();
     const std::string then = format_time(event_.next_retry_time.value_or(now));
     if (is_dead(event_))
@@ -68,7 +68,7 @@ class EventExplainer {
     return is_dead(event_);
   }
 
-  void add_outage() {
+  void explain_outage() {
     if (!destination_) return;
     DestinationHealth own = *destination_;
     std::erase_if(own.state.endpoints, [&](const PausedEndpoint& one) { return !is_endpoint_of(one, event_); });
@@ -76,13 +76,13 @@ class EventExplainer {
     if (const std::string& failing = own.state.failing_endpoint;
         !failing.empty() && !is_endpoint_of({failing, {}, {}, {}}, event_))
       own.state.failing_since.reset();
-    add(outage_of(own, inspector_.now()));
+    add(outage_problem_of(own, inspector_.now()));
   }
 
-  void add_no_relay() {
+  void explain_missing_relay() {
     add(Problem::Kind::no_relay,
-        (explanations_.empty() ? "due now, but " : "") +
-            ("no relay or consumer is seen that would take " + (is_route() ? channel_and_topic() : "it")));
+        (explanations_.empty() ? "due now, but " : "") + ("no relay or consumer is seen that would take " +
+                                                          (is_destination_a_route() ? channel_and_topic() : "it")));
   }
 
   /// Appends all explanations. If nothing holds the event up, it first adds that the event just waits for its turn.
@@ -91,7 +91,8 @@ class EventExplainer {
     if (std::none_of(explanations_.begin(), explanations_.end(), holds)) {
       add(Problem::Kind::queued,
           (event_.retry_count > 0 ? failures_text(event_) + ", " : "") + "due now" +
-              (is_route() ? ", the next relay with a route for " + channel_and_topic() + " takes it" : ""));
+              (is_destination_a_route() ? ", the next relay with a route for " + channel_and_topic() + " takes it"
+                                        : ""));
       std::rotate(explanations_.begin(), explanations_.end() - 1, explanations_.end());
       if (destination_) add(explain_rate_limit(*destination_, true));
     }
@@ -103,7 +104,7 @@ class EventExplainer {
   }
 
  private:
-  [[nodiscard]] bool is_route() const { return !destination_ || !destination_->is_subscription; }
+  [[nodiscard]] bool is_destination_a_route() const { return !destination_ || !destination_->is_subscription; }
 
   StoreInspector& inspector_;
   const Event& event_;
@@ -117,38 +118,39 @@ void explain_for_route(StoreInspector& inspector, const Event& event, std::vecto
   if (route != nullptr) destination = destination_of(*route, 0);
   EventExplainer explainer(inspector, event, std::move(destination));
   const bool is_held = event.publish_status == Status::in_progress && event.lock_until > inspector.now();
-  if (explainer.add_state() || is_held) return explainer.finish(explanations);
+  if (explainer.explain_own_state() || is_held) return explainer.finish(explanations);
   if (route != nullptr) {
     if (const std::optional<Event> predecessor = inspector.predecessor_of(event, *route))
-      explainer.add(inspector.explain_order(*predecessor));
-    explainer.add_outage();
+      explainer.add(inspector.explain_ordering_wait(*predecessor));
+    explainer.explain_outage();
     if (is_due(event, inspector.now())) explainer.add(inspector.explain_partition(event, *route));
   } else if (!inspector.routes().empty()) {
     explainer.add(Problem::Kind::no_route, "no route takes " + explainer.channel_and_topic());
   }
-  const bool is_served = route != nullptr ? inspector.is_served(route) : !inspector.routes().empty();
-  if (!is_served && !inspector.do_unlisted_relays_deliver()) explainer.add_no_relay();
+  const bool has_relay = route != nullptr ? inspector.has_relay(route) : !inspector.routes().empty();
+  if (!has_relay && !inspector.do_unlisted_relays_deliver()) explainer.explain_missing_relay();
   explainer.finish(explanations);
 }
 
 void explain_for_subscription(StoreInspector& inspector, Event event, const Delivery& delivery,
-                              subscribed::Condition condition, bool is_served, std::vector<Explanation>& explanations) {
+                              subscribed::SubscriptionHealth condition, bool has_relay,
+                              std::vector<Explanation>& explanations) {
   subscribed::overlay_delivery_state(event, delivery, condition.stats.subscription);
   if (is_final(event.publish_status)) return;
   // The row's own update_time says nothing about this delivery's wait.
   event.update_time = event.last_publish_time.value_or(Timestamp{});
   EventExplainer explainer(inspector, event, waybill::destination_of(condition.stats));
-  if (explainer.add_state()) return explainer.finish(explanations);
+  if (explainer.explain_own_state()) return explainer.finish(explanations);
   if (condition.blocker)
-    explainer.add(inspector.explain_order(*condition.blocker));
+    explainer.add(inspector.explain_ordering_wait(*condition.blocker));
   else if (delivery.state == Delivery::State::behind)
     explainer.add(Explanation{.kind = Problem::Kind::behind, .detail = "an earlier event of its aggregate goes first"});
-  explainer.add_outage();
+  explainer.explain_outage();
   if (const subscribed::BatchLease& lease = condition.lease;
       lease.is_exclusive || std::find(lease.batch.begin(), lease.batch.end(), event.id) != lease.batch.end())
-    explainer.add(inspector.stale_lease_of(condition));
+    explainer.add(inspector.stale_lease_problem_of(condition));
   condition.stats.oldest = event.create_time;
-  if (!is_served && !inspector.does_unlisted_relay_serve(condition.stats)) explainer.add_no_relay();
+  if (!has_relay && !inspector.does_unlisted_relay_serve(condition.stats)) explainer.explain_missing_relay();
   explainer.finish(explanations);
 }
 
@@ -176,10 +178,10 @@ std::vector<Explanation> explain_event(IEventRepository& store, const Event& eve
     if (deliveries.empty()) return explanations;
     Event bare = event;  // It is copied for each delivery.
     bare.event_payload = {};
-    const bool is_served = inspector.is_served(nullptr) || inspector.do_unlisted_relays_deliver();
-    for (const subscribed::Condition& condition : subscribed::inspect_subscriptions(store, &event))
+    const bool has_relay = inspector.has_relay(nullptr) || inspector.do_unlisted_relays_deliver();
+    for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store, &event))
       if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())
-        admin::explain_for_subscription(inspector, bare, its->second, condition, is_served, explanations);
+        admin::explain_for_subscription(inspector, bare, its->second, condition, has_relay, explanations);
   }
   return explanations;
 }

@@ -16,7 +16,7 @@
 namespace waybill::admin {
 namespace {
 
-constexpr std::size_t kMostGroups = 2000;
+constexpr std::size_t kMaxGroupsInMemory = 2000;
 constexpr std::size_t kMaxValuesPerGroup = 3;
 constexpr int kGroupIdBase = 36;
 
@@ -30,27 +30,28 @@ class FailureGrouper {
 
   /// Returns the key of the event's group. Its lowest three bits say which fields are grouped by, so that the key alone
   /// is enough to find the group's events again.
-  std::uint64_t key_of(const EventSummary& event) {
-    cause_ = cause_of(event);
-    const std::size_t place = first_match(routes_, event.publish_channel, topic_ = event.topic);
+  std::uint64_t group_key_of(const EventSummary& event) {
+    last_event_cause_ = cause_of(event);
+    const std::size_t place = first_match(routes_, event.publish_channel, last_event_topic_ = event.topic);
     if (place < routes_.size())
-      destination_ = routes_[place].name;
+      last_event_destination_ = routes_[place].name;
     else if (subscription_.empty())
-      destination_.assign(event.publish_channel).append(":").append(event.topic);
+      last_event_destination_.assign(event.publish_channel).append(":").append(event.topic);
     else
-      destination_.assign("subscription:").append(subscription_);
+      last_event_destination_.assign("subscription:").append(subscription_);
     std::uint64_t hash = detail::fnv1a(subscription_);
     const auto mix = [&](std::string_view text) { hash = detail::fnv1a(text, hash) * detail::kFnvPrime; };
     mix(event.dead ? "dead" : "");
-    if (group_by_.reason) mix(cause_);
+    if (group_by_.reason) mix(last_event_cause_);
     if (group_by_.type) mix(event.event_type);
     // A route's URL is left out, because it is often corrected before the group is retried.
-    const std::size_t length = place < routes_.size() ? destination_.find('=') : destination_.size();
-    if (group_by_.destination) mix(std::string_view{destination_}.substr(0, length));
+    const std::size_t length =
+        place < routes_.size() ? last_event_destination_.find('=') : last_event_destination_.size();
+    if (group_by_.destination) mix(std::string_view{last_event_destination_}.substr(0, length));
     return hash << 3U | (group_by_.reason ? 1U : 0U) | (group_by_.type ? 2U : 0U) | (group_by_.destination ? 4U : 0U);
   }
 
-  /// Adds the event that key_of() saw last.
+  /// Adds the event that group_key_of() saw last.
   void count(const EventSummary& event, FailureGroup& group) const {
     if (group.count++ == 0) {
       group.subscription = subscription_;
@@ -60,9 +61,9 @@ class FailureGrouper {
     }
     group.first = std::min(group.first, event.time);
     group.last = std::max(group.last, event.time);
-    add_value(group.reasons, cause_);
+    add_value(group.reasons, last_event_cause_);
     add_value(group.types, event.event_type);
-    add_value(group.destinations, destination_);
+    add_value(group.destinations, last_event_destination_);
   }
 
  private:
@@ -75,9 +76,9 @@ class FailureGrouper {
   GroupBy group_by_;
   std::string subscription_;
   std::vector<RouteState> routes_;
-  std::optional<std::string> topic_;
-  std::string cause_;
-  std::string destination_;
+  std::optional<std::string> last_event_topic_;
+  std::string last_event_cause_;
+  std::string last_event_destination_;
 };
 
 using GroupsByKey = std::unordered_map<std::uint64_t, FailureGroup>;
@@ -104,7 +105,7 @@ std::string group_id(std::uint64_t key, const std::string& subscription) {
 
 }  // namespace
 
-void search_group(const SearchTerm::Input& input) {
+void add_failure_group_condition(const SearchTerm::Input& input) {
   std::string_view subscription = input.text;
   const auto key = detail::parse_number<std::uint64_t>(detail::cut_word(subscription, '.'), kGroupIdBase);
   if (!key) throw ConfigError("'" + input.text + "' is not the id of a group; `waybill list --group-by` shows them");
@@ -115,7 +116,7 @@ void search_group(const SearchTerm::Input& input) {
   FailureGrouper grouping(input.store, {(*key & 1U) != 0, (*key & 2U) != 0, (*key & 4U) != 0},
                           std::string{subscription});
   search.tests.emplace_back(
-      [key, grouping](const EventSummary& event) mutable { return grouping.key_of(event) == key; });
+      [key, grouping](const EventSummary& event) mutable { return grouping.group_key_of(event) == key; });
 }
 
 }  // namespace waybill::admin
@@ -137,7 +138,7 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
   search.keep_only({Status::failed});
   std::vector<std::string> sources = admin::failing_subscriptions(store, search);
   sources.push_back(search.subscription);  // An empty name stands for the routes.
-  admin::DeliveryAccess access(store);
+  admin::SubscriptionDeliveries access(store);
   admin::GroupsByKey groups;
   FailureGroups result;
   // `group_of` returns where to count an event, or nullptr.
@@ -150,14 +151,14 @@ FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by,
                   [&](const EventSummary& event) {
                     if (!search.passes(event)) return true;
                     ++result.others;
-                    if (FailureGroup* group = group_of(grouping.key_of(event))) grouping.count(event, *group);
+                    if (FailureGroup* group = group_of(grouping.group_key_of(event))) grouping.count(event, *group);
                     return true;
                   });
     }
   };
   bool thinned = false;
   count_all([&](std::uint64_t key) {
-    if (groups.size() == admin::kMostGroups && !groups.contains(key)) {
+    if (groups.size() == admin::kMaxGroupsInMemory && !groups.contains(key)) {
       admin::drop_small_groups(groups);
       thinned = true;
     }

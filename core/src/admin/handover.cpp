@@ -54,26 +54,28 @@ std::string Handover::text() const {
   return words.empty() ? "no delivery" : words;
 }
 
-bool admin::is_handed_over(const std::vector<RouteState>& routes, const Event& event) {
+bool admin::is_handed_to_subscriptions(const std::vector<RouteState>& routes, const Event& event) {
   const std::size_t place = first_match(routes, event.publish_channel, event.topic);
-  return event.publish_status == Status::succeeded && place < routes.size() && routes[place].hands_over;
+  return event.publish_status == Status::succeeded && place < routes.size() && routes[place].is_subscriptions_route;
 }
 
-std::map<std::int64_t, Handover> admin::handovers_of(DeliveryAccess& access, std::span<const Event> events) try {
+std::map<std::int64_t, Handover> admin::handovers_of(SubscriptionDeliveries& access,
+                                                     std::span<const Event> events) try {
   std::map<std::int64_t, Handover> handovers;
   const auto has_succeeded = [](const Event& event) { return event.publish_status == Status::succeeded; };
   if (std::none_of(events.begin(), events.end(), has_succeeded)) return handovers;
   const std::vector<RouteState> routes = saved_routes(access.store()).value_or(std::vector<RouteState>{});
   std::vector<Event> kept;
   for (const Event& event : events) {
-    if (!is_handed_over(routes, event)) continue;
+    if (!is_handed_to_subscriptions(routes, event)) continue;
     handovers[event.id] = {};
     if (!event.archived) kept.push_back(event);
   }
   if constexpr (kWithSubscriptions)
     if (!kept.empty() && has_readable_subscriptions(access.store()))
       for (const auto& [id, deliveries] : access.deliveries_of(kept))
-        for (const DeliveryAccess::DeliverySummary& one : deliveries) ++count_of_state(handovers[id], one.state);
+        for (const SubscriptionDeliveries::DeliverySummary& one : deliveries)
+          ++count_of_state(handovers[id], one.state);
   return handovers;
 } catch (const StorageError& error) {
   // An account may have been granted the events alone.
@@ -84,7 +86,7 @@ std::map<std::int64_t, Handover> admin::handovers_of(DeliveryAccess& access, std
 std::optional<Handover> handover_of(IEventRepository& store, const Event& event) {
   Event finished = event;
   if (recorded_delivery(store, event)) finished.publish_status = Status::succeeded;  // Its row is not written yet.
-  admin::DeliveryAccess access(store);
+  admin::SubscriptionDeliveries access(store);
   const std::map<std::int64_t, Handover> found = admin::handovers_of(access, {&finished, 1});
   return found.empty() ? std::nullopt : std::optional(found.begin()->second);
 }

@@ -24,8 +24,8 @@ namespace {
 using DestinationStatus = DestinationHealth::Status;
 
 constexpr Duration kLossReportPeriod = std::chrono::hours{24};
-constexpr Duration kOverdueAfter = std::chrono::minutes{5};  // `check` warns from this age, unless told otherwise.
-constexpr Duration kSuspectAfter = std::chrono::minutes{1};  // A receiver that restarts is usually back by then.
+constexpr Duration kOverdueBacklogAge = std::chrono::minutes{5};  // `check` warns from this age, unless told otherwise.
+constexpr Duration kSuspectAfter = std::chrono::minutes{1};       // A receiver that restarts is usually back by then.
 
 /// Returns false if the whole backlog waits for a later time, so that a relay would leave it too.
 bool has_due_events(admin::StoreInspector& inspector) {
@@ -38,8 +38,8 @@ bool has_due_events(admin::StoreInspector& inspector) {
 /// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them.
 void mark_destinations_without_relay(admin::StoreInspector& inspector, const StoreCounts& counts, StoreHealth& health) {
   const std::vector<ListedRelay>& relays = inspector.relays();
-  const bool serves_subscriptions = inspector.is_served(nullptr);
-  const auto is_unserved = [&](const RouteState& route) { return !inspector.is_served(&route); };
+  const bool serves_subscriptions = inspector.has_relay(nullptr);
+  const auto is_unserved = [&](const RouteState& route) { return !inspector.has_relay(&route); };
   const bool has_none = std::none_of(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers)) &&
                         std::all_of(inspector.routes().begin(), inspector.routes().end(), is_unserved);
   if (!has_none && (serves_subscriptions || counts.subscriptions.empty()) &&
@@ -103,15 +103,15 @@ bool concerns_destination(const Problem& problem, const DestinationHealth& desti
          problem.destination->is_subscription == destination.is_subscription;
 }
 
-void add_holdups_of_subscriptions([[maybe_unused]] IEventRepository& store,
-                                  [[maybe_unused]] const admin::StoreInspector& inspector, StoreHealth& health) {
+void add_subscription_blockages([[maybe_unused]] IEventRepository& store,
+                                [[maybe_unused]] const admin::StoreInspector& inspector, StoreHealth& health) {
   if (health.subscriptions.empty()) return;
   if constexpr (kWithSubscriptions) {
     std::map<std::string_view, const DestinationHealth*> by_name;
     for (const DestinationHealth& one : health.subscriptions) by_name.emplace(one.name, &one);
-    for (const subscribed::Condition& condition : subscribed::inspect_subscriptions(store))
+    for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store))
       if (const auto its = by_name.find(condition.stats.subscription.name); its != by_name.end())
-        inspector.add_holdups(condition, *its->second, health.problems);
+        inspector.add_blockage_problems(condition, *its->second, health.problems);
   }
 }
 
@@ -150,7 +150,7 @@ void add_lost_and_failing_relays(const std::vector<ListedRelay>& relays, std::ve
 
 /// Reports each relay only with the first relay that it conflicts with, so that the list does not grow with the number
 /// of pairs.
-void add_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
+void add_relay_conflicts(const std::vector<ListedRelay>& relays, std::vector<Problem>& problems) {
   for (auto late = relays.begin(); late != relays.end(); ++late)
     for (auto early = relays.begin(); early != late; ++early) {
       std::string detail = early->running && late->running ? conflict_between(*early, *late) : "";
@@ -217,7 +217,7 @@ DestinationHealth destination_of(const SubscriptionStats& one) {
   destination.rate = subscription.rate;
   destination.oldest = one.oldest;
   destination.expired = one.expired;
-  return admin::with_status(std::move(destination));
+  return admin::with_derived_status(std::move(destination));
 }
 
 std::vector<Problem> dead_problems(const StoreCounts& counts) {
@@ -282,21 +282,23 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
 
   mark_destinations_without_relay(inspector, counts, health);
   add_lost_and_failing_relays(inspector.relays(), health.problems);
-  add_conflicts(inspector.relays(), health.problems);
+  add_relay_conflicts(inspector.relays(), health.problems);
   for (const auto* list : {&health.routes, &health.subscriptions})
     for (const DestinationHealth& one : *list) {
-      if (std::optional<Problem> outage = admin::outage_of(one, now)) health.problems.push_back(*std::move(outage));
+      if (std::optional<Problem> outage = admin::outage_problem_of(one, now))
+        health.problems.push_back(*std::move(outage));
       if (std::optional<Explanation> rate = admin::explain_rate_limit(one, false))
         health.waits.push_back(*std::move(rate));
     }
   if (!health.routes.empty()) {
-    inspector.add_holdups(health.routes, health.problems);
+    inspector.add_blockage_problems(health.routes, health.problems);
     add_not_due_problems(inspector, health);
     if (counts.backlog.oldest) find_oldest_events(inspector, *counts.backlog.oldest, health);
   }
-  add_holdups_of_subscriptions(store, inspector, health);
+  add_subscription_blockages(store, inspector, health);
   add_suspect_destinations(store, now, health);
-  for (Problem& problem : overdue_problems(health, kOverdueAfter, now)) health.problems.push_back(std::move(problem));
+  for (Problem& problem : overdue_problems(health, kOverdueBacklogAge, now))
+    health.problems.push_back(std::move(problem));
   if (health.unroutable > 0U)
     health.problems.push_back(
         admin::unroutable_problem(backlog.back(), counts.by_channel, filter_of(inspector.routes()), counts.is_sampled));
@@ -307,7 +309,7 @@ StoreHealth read_health(IEventRepository& store, const StoreCounts& counts, std:
   for (const SourceState& source : health.sources)
     if (source.is_fault(now)) health.problems.push_back(problem_of(source, now));
   for (const Finding& finding : counts.findings) health.problems.push_back(admin::table_problem(finding));
-  if (auto late = admin::find_late_retention(store, health.rules, now)) health.problems.push_back(*std::move(late));
+  if (auto late = admin::find_overdue_retention(store, health.rules, now)) health.problems.push_back(*std::move(late));
   for (Problem& loss : recent_losses(store, counts, kLossReportPeriod)) health.problems.push_back(std::move(loss));
   return health;
 }

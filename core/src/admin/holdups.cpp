@@ -24,15 +24,15 @@ namespace {
 
 using Kind = Problem::Kind;
 
-constexpr Duration kRecentDelivery = std::chrono::seconds{10};
-constexpr std::size_t kRowsBeforeBacklog = 100;
-constexpr std::size_t kPredecessorsRead = 20;
+constexpr Duration kRecentDeliveryWindow = std::chrono::seconds{10};
+constexpr std::size_t kRowsCheckedBeforeBacklog = 100;
+constexpr std::size_t kMaxEventsReadPerAggregate = 20;
 constexpr std::size_t kMaxAggregatesQueried = 50;
 
 /// The text of each explanation that can be a fault begins with this subject, which reword_for_all_events() replaces.
-constexpr std::string_view kSubject = "it ";
+constexpr std::string_view kEventSentenceSubject = "it ";
 
-std::string about_event(const char* predicate) { return std::string{kSubject} + predicate; }
+std::string event_sentence(const char* predicate) { return std::string{kEventSentenceSubject} + predicate; }
 
 std::string destination_title(const DestinationHealth& one) {
   return (one.is_subscription ? "subscription " : "") + one.name;
@@ -61,7 +61,7 @@ void reword_for_all_events(Problem& problem, const DestinationHealth& destinatio
   problem.detail = (problem.is_sampled ? "at least " : "") + backlog_text(problem.events, problem.deliveries) +
                    " for " + destination_title(destination) + (is_one ? " is " : " are ") +
                    (problem.kind == Kind::blocked ? "blocked" : "held up") + (is_one ? ": it " : "; the first ") +
-                   problem.detail.substr(kSubject.size());
+                   problem.detail.substr(kEventSentenceSubject.size());
 }
 
 /// Returns how many aggregates may be queried for blocked events outside the sample. While the store has postponed its
@@ -85,8 +85,8 @@ StoreInspector::StoreInspector(IEventRepository& store, std::vector<RouteState> 
 }
 
 const std::vector<Event>& StoreInspector::sample() {
-  if (!sample_) sample_ = store_.sample_backlog(kBacklogSampleSize);
-  return *sample_;
+  if (!backlog_sample_) backlog_sample_ = store_.sample_backlog(kBacklogSampleSize);
+  return *backlog_sample_;
 }
 
 const RouteState* StoreInspector::route_of(const Event& event) const {
@@ -94,16 +94,16 @@ const RouteState* StoreInspector::route_of(const Event& event) const {
   return place < routes_.size() ? &routes_[place] : nullptr;
 }
 
-bool StoreInspector::is_served(const RouteState* route) const {
+bool StoreInspector::has_relay(const RouteState* route) const {
   for (const ListedRelay& relay : relays_)
     for (const ListedRoute& own : relay.routes)
       if (relay.running && (route == nullptr ? relay.serves_subscriptions : own.pattern == route->pattern.to_string()))
         return true;
-  return is_locked_as_served(store_.store_traits(), route == nullptr ? "" : route->pattern.to_string());
+  return is_route_lock_held(store_.store_traits(), route == nullptr ? "" : route->pattern.to_string());
 }
 
 // A worker's name is its relay's with a suffix, or else one that unique_owner() has made in the same process.
-const ListedRelay* StoreInspector::relay_of(const std::string& owner) const {
+const ListedRelay* StoreInspector::relay_of_lease_owner(const std::string& owner) const {
   const ListedRelay* found = nullptr;
   for (const ListedRelay& relay : relays_) {
     if (owner == relay.owner || owner == relay.partition_owner || owner.starts_with(relay.owner + '/')) return &relay;
@@ -114,8 +114,8 @@ const ListedRelay* StoreInspector::relay_of(const std::string& owner) const {
 
 // Returns whether a delivery at this time shows that an unlisted relay is at work. A row does not say who delivered it,
 // so it counts only if no listed relay has routes.
-bool StoreInspector::shows_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const {
-  return delivered > std::max(waits_since, now_ - kRecentDelivery) && delivered <= now_ &&
+bool StoreInspector::delivery_implies_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const {
+  return delivered > std::max(waits_since, now_ - kRecentDeliveryWindow) && delivered <= now_ &&
          std::all_of(relays_.begin(), relays_.end(), [](const ListedRelay& relay) { return relay.routes.empty(); });
 }
 
@@ -124,24 +124,24 @@ bool StoreInspector::do_unlisted_relays_deliver() {
   if (waiting.empty()) return false;
   for (const Event& event : waiting)
     if (event.publish_status == Status::in_progress && event.lock_until > now_ &&
-        relay_of(event.locked_by.value_or("")) == nullptr)
+        relay_of_lease_owner(event.locked_by.value_or("")) == nullptr)
       return true;
   // A relay that works through the backlog has just delivered an event before the first one that waits.
-  for (const Event& event : store_.query({}, {kRowsBeforeBacklog, true, waiting.front().id, false}))
+  for (const Event& event : store_.query({}, {kRowsCheckedBeforeBacklog, true, waiting.front().id, false}))
     if (event.publish_status == Status::succeeded)
-      return shows_unlisted_relay(event.published_time, waiting.front().create_time);
+      return delivery_implies_unlisted_relay(event.published_time, waiting.front().create_time);
   return false;
 }
 
 bool StoreInspector::does_unlisted_relay_serve(const SubscriptionStats& one) const {
-  return (!one.served_by.empty() && relay_of(one.served_by) == nullptr) ||
-         (one.oldest && shows_unlisted_relay(one.last_delivery, *one.oldest));
+  return (!one.served_by.empty() && relay_of_lease_owner(one.served_by) == nullptr) ||
+         (one.oldest && delivery_implies_unlisted_relay(one.last_delivery, *one.oldest));
 }
 
 // Returns whether the lease's holder seems to be gone. A living holder renews within a third of the lease, so one that
 // is half used up is abandoned. A relay that started after the lease began is a sign too, since it takes its
 // predecessor off the list.
-bool StoreInspector::is_abandoned(const ListedRelay* holder, const Lease& lease) const {
+bool StoreInspector::is_lease_abandoned(const ListedRelay* holder, const Lease& lease) const {
   if (lease.until - now_ < now_ - lease.since) return true;
   const auto is_newer = [&](const ListedRelay& relay) { return relay.delivers() && relay.started > lease.since; };
   return holder != nullptr ? !holder->running || is_newer(*holder)
@@ -160,21 +160,21 @@ Explanation StoreInspector::explain_lease(const Event& event) const {
   }
   if (!event.lock_until) return lease;
   // The row does not tell when the lease was last extended, but a relay tells how long its leases are.
-  const ListedRelay* holder = relay_of(owner);
+  const ListedRelay* holder = relay_of_lease_owner(owner);
   const ListedRelay* alike = holder == nullptr && !relays_.empty() ? &relays_.front() : holder;
   Timestamp since = event.last_publish_time.value_or(now_);
   if (alike != nullptr && alike->lease > Duration{0}) since = std::max(since, *event.lock_until - alike->lease);
-  if (*event.lock_until > now_ && !is_abandoned(holder, {since, *event.lock_until})) return lease;
+  if (*event.lock_until > now_ && !is_lease_abandoned(holder, {since, *event.lock_until})) return lease;
   lease.kind = Kind::stale_lease;
   lease.detail = *event.lock_until > now_
-                     ? about_event("is leased until ") + until + " to " + owner + ", which seems to be gone"
+                     ? event_sentence("is leased until ") + until + " to " + owner + ", which seems to be gone"
                      : "the lease of " + owner + " ran out at " + until +
                            ": the next relay takes it back, which counts as a failure, and tries again";
   return lease;
 }
 
 const std::vector<PartitionLease::Holder>& StoreInspector::partition_holders(const RouteState& route) {
-  const auto [known, is_new] = partitions_.try_emplace(&route);
+  const auto [known, is_new] = partition_holders_by_route_.try_emplace(&route);
   std::vector<std::string> groups;
   for (const ListedRelay& relay : relays_) {
     const std::string& group = relay.partition_group;
@@ -196,26 +196,28 @@ std::optional<Explanation> StoreInspector::explain_partition(const Event& event,
                                     [&](const ListedRelay& listed) { return listed.partition_owner == one.owner; });
     const ListedRelay* holder = relay == relays_.end() ? nullptr : &*relay;
     // A write-once relay lets its lease run out while it has nothing to take, so an old lease says nothing about it.
-    const bool is_gone = holder != nullptr && holder->write_once ? !holder->running : is_abandoned(holder, one.lease);
+    const bool is_gone =
+        holder != nullptr && holder->write_once ? !holder->running : is_lease_abandoned(holder, one.lease);
     Explanation held{.kind = is_gone ? Kind::stale_lease : Kind::partition, .until = one.lease.until};
     held.holder = holder == nullptr ? one.owner : holder->owner;
-    held.detail = about_event("is in a partition that is leased until ") + format_time(one.lease.until) + " to " +
+    held.detail = event_sentence("is in a partition that is leased until ") + format_time(one.lease.until) + " to " +
                   held.holder + (is_gone ? ", which seems to be gone" : "");
     return held;
   }
   return std::nullopt;
 }
 
-std::optional<Problem> StoreInspector::stale_lease_of(const subscribed::Condition& subscription) const {
+std::optional<Problem> StoreInspector::stale_lease_problem_of(
+    const subscribed::SubscriptionHealth& subscription) const {
   const std::string& owner = subscription.stats.served_by;
-  if (owner.empty() || !is_abandoned(relay_of(owner), subscription.lease.time)) return std::nullopt;
+  if (owner.empty() || !is_lease_abandoned(relay_of_lease_owner(owner), subscription.lease.time)) return std::nullopt;
   Problem problem{.kind = Kind::stale_lease, .until = subscription.lease.time.until, .holder = owner};
   problem.detail = "deliveries to " + subscription.stats.subscription.name + " are leased until " +
                    format_time(subscription.lease.time.until) + " to " + owner + ", which seems to be gone";
   return problem;
 }
 
-bool StoreInspector::blocks(const Event& predecessor) const {
+bool StoreInspector::is_blocker(const Event& predecessor) const {
   return predecessor.publish_status != Status::in_progress && !is_claimable(predecessor, now_);
 }
 
@@ -227,17 +229,17 @@ std::optional<Event> StoreInspector::predecessor_of(const Event& event, const Ro
   if (route.dead_head == DeadHead::block) filter.dead.reset();
   filter.aggregate_type = event.aggregate_type;
   filter.aggregate_id = event.aggregate_id;
-  std::vector<Event> events = store_.query(filter, {kPredecessorsRead, false, {}, false});
+  std::vector<Event> events = store_.query(filter, {kMaxEventsReadPerAggregate, false, {}, false});
   events.erase(std::find_if(events.begin(), events.end(), [&](const Event& one) { return one.id == event.id; }),
                events.end());
   if (events.empty()) return std::nullopt;
-  const auto blocker = std::find_if(events.begin(), events.end(), [&](const Event& one) { return blocks(one); });
+  const auto blocker = std::find_if(events.begin(), events.end(), [&](const Event& one) { return is_blocker(one); });
   return std::move(blocker != events.end() ? *blocker : events.front());
 }
 
-Explanation StoreInspector::explain_order(const Event& predecessor) const {
-  Explanation order{.kind = blocks(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
-  order.detail = about_event("waits behind ") + shown_number(predecessor.event_no) + " of its aggregate";
+Explanation StoreInspector::explain_ordering_wait(const Event& predecessor) const {
+  Explanation order{.kind = is_blocker(predecessor) ? Kind::blocked : Kind::behind, .event_no = predecessor.event_no};
+  order.detail = event_sentence("waits behind ") + shown_number(predecessor.event_no) + " of its aggregate";
   if (order.kind == Kind::behind) return order;
   if (predecessor.publish_status == Status::failed) order.reason = predecessor.fail_reason.value_or("");
   if (!is_dead(predecessor)) order.until = predecessor.next_retry_time;
@@ -254,7 +256,7 @@ Explanation StoreInspector::explain_order(const Event& predecessor) const {
 
 // Dead events are not in the sample. To list them, a store must read all events that wait for a retry. Where those are
 // many, it is asked about a few aggregates instead.
-std::vector<Event> StoreInspector::dead_heads(bool& may_lack_some) {
+std::vector<Event> StoreInspector::read_blocking_dead_events(bool& may_lack_some) {
   if (sample().empty() || std::none_of(routes_.begin(), routes_.end(), is_blocked_by_dead_events)) return {};
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
   const auto retried = static_cast<std::size_t>(std::count_if(sample().begin(), sample().end(), is_failed));
@@ -278,7 +280,7 @@ std::vector<Event> StoreInspector::dead_heads(bool& may_lack_some) {
 }
 
 // The sample of an existing table is the front of its whole backlog, whatever the statuses there.
-std::vector<Event> StoreInspector::retried_beyond_sample() {
+std::vector<Event> StoreInspector::retrying_events_beyond_sample() {
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
   if (std::any_of(sample().begin(), sample().end(), is_failed)) return {};
   EventFilter filter;
@@ -291,7 +293,7 @@ std::vector<Event> StoreInspector::events_blocked_behind(const Event& head) {
   EventFilter filter = unfinished_events();
   filter.aggregate_type = head.aggregate_type;
   filter.aggregate_id = head.aggregate_id;
-  std::vector<Event> events = store_.query(filter, {kPredecessorsRead, false, head.id, false});
+  std::vector<Event> events = store_.query(filter, {kMaxEventsReadPerAggregate, false, head.id, false});
   std::erase_if(events, [&](const Event& one) {
     const RouteState* route = route_of(one);
     return route == nullptr || !is_claimable(one, now_) ||
@@ -300,7 +302,8 @@ std::vector<Event> StoreInspector::events_blocked_behind(const Event& head) {
   return events;
 }
 
-void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems) {
+void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> destinations,
+                                           std::vector<Problem>& problems) {
   struct Aggregate {
     const Event* dead{nullptr};     ///< Its first dead event.
     const Event* waiting{nullptr};  ///< Its first event in the sample that waits for a time.
@@ -308,7 +311,7 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
   };
   std::map<std::pair<std::string_view, std::string_view>, Aggregate> aggregates;
   bool may_lack_dead = false;
-  const std::vector<Event> dead = dead_heads(may_lack_dead);
+  const std::vector<Event> dead = read_blocking_dead_events(may_lack_dead);
   for (const Event& one : dead) aggregates.try_emplace({one.aggregate_type, one.aggregate_id}, Aggregate{&one});
   std::vector<Problem> found;
   const auto count = [&](const Event& event, std::optional<Explanation> holdup) {
@@ -319,8 +322,8 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
   for (const Event& event : sample()) {
     const RouteState* route = route_of(event);
     Aggregate& state_of_aggregate = aggregates[{event.aggregate_type, event.aggregate_id}];
-    if (state_of_aggregate.waiting == nullptr && blocks(event)) state_of_aggregate.waiting = &event;
-    if (route == nullptr || blocks(event)) continue;
+    if (state_of_aggregate.waiting == nullptr && is_blocker(event)) state_of_aggregate.waiting = &event;
+    if (route == nullptr || is_blocker(event)) continue;
     if (event.publish_status == Status::in_progress) {
       if (event.lock_until > now_) count(event, explain_lease(event));  // Any relay takes back one that has run out.
       continue;
@@ -331,20 +334,20 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
                         : route->ordering == Ordering::aggregate ? state_of_aggregate.waiting
                                                                  : nullptr;
     state_of_aggregate.is_counted = state_of_aggregate.is_counted || head != nullptr;
-    count(event, head != nullptr ? explain_order(*head) : explain_partition(event, *route));
+    count(event, head != nullptr ? explain_ordering_wait(*head) : explain_partition(event, *route));
   }
   // A large backlog may fill the sample, so the store is asked what follows some of the events that have failed.
   const bool is_full = sample().size() >= kBacklogSampleSize;
   const auto keeps_order = [](const RouteState& route) { return route.ordering == Ordering::aggregate; };
   std::size_t queries_left =
       is_full && std::any_of(routes_.begin(), routes_.end(), keeps_order) ? max_aggregates_to_query(store_) : 0;
-  const std::vector<Event> retried = queries_left > 0 ? retried_beyond_sample() : std::vector<Event>{};
+  const std::vector<Event> retried = queries_left > 0 ? retrying_events_beyond_sample() : std::vector<Event>{};
   for (const std::vector<Event>* heads : {&dead, &sample(), &retried})
     for (const Event& head : *heads) {
-      if (queries_left == 0 || head.publish_status != Status::failed || !blocks(head)) continue;
+      if (queries_left == 0 || head.publish_status != Status::failed || !is_blocker(head)) continue;
       if (std::exchange(aggregates[{head.aggregate_type, head.aggregate_id}].is_counted, true)) continue;
       --queries_left;
-      for (const Event& event : events_blocked_behind(head)) count(event, explain_order(head));
+      for (const Event& event : events_blocked_behind(head)) count(event, explain_ordering_wait(head));
     }
   for (Problem& problem : found) {
     problem.is_sampled = is_full || (problem.kind == Kind::blocked && may_lack_dead);
@@ -353,23 +356,23 @@ void StoreInspector::add_holdups(std::span<const DestinationHealth> destinations
   }
 }
 
-void StoreInspector::add_holdups(const subscribed::Condition& subscription, const DestinationHealth& destination,
-                                 std::vector<Problem>& problems) const {
+void StoreInspector::add_blockage_problems(const subscribed::SubscriptionHealth& subscription,
+                                           const DestinationHealth& destination, std::vector<Problem>& problems) const {
   const auto add = [&](Problem problem, std::uint64_t deliveries) -> Problem& {
     problem.name = destination.name;
     problem.destination = destination;
     problem.deliveries = deliveries;
     return problems.emplace_back(std::move(problem));
   };
-  if (std::optional<Problem> lease = stale_lease_of(subscription))
+  if (std::optional<Problem> lease = stale_lease_problem_of(subscription))
     add(*std::move(lease), subscription.lease.is_exclusive ? destination.backlog : subscription.lease.batch.size());
-  if (!subscription.blocker || !blocks(*subscription.blocker)) return;
-  Problem& blocked = add(explain_order(*subscription.blocker), subscription.behind);
+  if (!subscription.blocker || !is_blocker(*subscription.blocker)) return;
+  Problem& blocked = add(explain_ordering_wait(*subscription.blocker), subscription.behind);
   blocked.is_sampled = subscription.may_have_more;
   reword_for_all_events(blocked, destination);
 }
 
-DestinationHealth with_status(DestinationHealth one) {
+DestinationHealth with_derived_status(DestinationHealth one) {
   if (one.state.failing_since) one.status = DestinationHealth::Status::failing;
   if (one.state.down_since) one.status = DestinationHealth::Status::down;
   if (one.paused) one.status = DestinationHealth::Status::paused;
@@ -384,11 +387,11 @@ DestinationHealth destination_of(RouteState route, std::uint64_t backlog) {
   if (route.target().find(':') == std::string::npos) one.label = route.target();
   one.rate = route.rate;
   one.expired = route.expired;
-  return with_status(std::move(one));
+  return with_derived_status(std::move(one));
 }
 
 // A destination that Waybill has paused for being down counts as down, so that `pause_after` silences no check.
-std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now) {
+std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp now) {
   const DestinationState& state = one.state;
   const bool is_reached = !one.paused && !state.down_since && state.endpoints.empty();
   if (is_reached && !state.failing_since) return std::nullopt;
@@ -464,17 +467,17 @@ Problem table_problem(const Finding& finding) {
           .advice = finding.advice};
 }
 
-std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<RouteState>& routes) {
+std::vector<Problem> find_blockage_problems(IEventRepository& store, const std::vector<RouteState>& routes) {
   StoreInspector inspector(store, routes);
   std::vector<DestinationHealth> destinations;
   destinations.reserve(routes.size());
   for (const RouteState& route : inspector.routes()) destinations.push_back(destination_of(route, 0));
   std::vector<Problem> problems;
-  inspector.add_holdups(destinations, problems);
+  inspector.add_blockage_problems(destinations, problems);
   if constexpr (kWithSubscriptions)
     if (has_readable_subscriptions(store))
-      for (const subscribed::Condition& one : subscribed::inspect_subscriptions(store))
-        inspector.add_holdups(one, waybill::destination_of(one.stats), problems);
+      for (const subscribed::SubscriptionHealth& one : subscribed::inspect_subscriptions(store))
+        inspector.add_blockage_problems(one, waybill::destination_of(one.stats), problems);
   return problems;
 }
 

@@ -11,7 +11,7 @@
 #include "waybill/partition_lease.hpp"
 
 namespace waybill::subscribed {
-struct Condition;
+struct SubscriptionHealth;
 }
 
 namespace waybill::admin {
@@ -40,7 +40,7 @@ class StoreInspector {
   [[nodiscard]] const RouteState* route_of(const Event& event) const;
 
   /// Returns whether a relay is known to run that has the route, or for nullptr one that serves subscriptions.
-  [[nodiscard]] bool is_served(const RouteState* route) const;
+  [[nodiscard]] bool has_relay(const RouteState* route) const;
   /// These two detect relays that are missing from the store's list of relays, by their leases and recent deliveries.
   [[nodiscard]] bool do_unlisted_relays_deliver();
   [[nodiscard]] bool does_unlisted_relay_serve(const SubscriptionStats& one) const;
@@ -50,28 +50,28 @@ class StoreInspector {
   /// Explains in whose partition an event is, as `partition` or `stale_lease`, if its route has partitions.
   [[nodiscard]] std::optional<Explanation> explain_partition(const Event& event, const RouteState& route);
   /// Returns `stale_lease` if a relay that is gone holds deliveries of the subscription.
-  [[nodiscard]] std::optional<Problem> stale_lease_of(const subscribed::Condition& subscription) const;
+  [[nodiscard]] std::optional<Problem> stale_lease_problem_of(const subscribed::SubscriptionHealth& subscription) const;
   /// Returns the earlier event of its aggregate that has to go first, if the route keeps order.
   [[nodiscard]] std::optional<Event> predecessor_of(const Event& event, const RouteState& route);
   /// Explains a wait for that event, as `blocked` or `behind`.
-  [[nodiscard]] Explanation explain_order(const Event& predecessor) const;
+  [[nodiscard]] Explanation explain_ordering_wait(const Event& predecessor) const;
 
   /// Adds the problems `blocked` and `stale_lease` that the sample shows, summed up for each route. `destinations` must
   /// match routes() in order.
-  void add_holdups(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems);
+  void add_blockage_problems(std::span<const DestinationHealth> destinations, std::vector<Problem>& problems);
   /// Adds the problems `blocked` and `stale_lease` of one subscription.
-  void add_holdups(const subscribed::Condition& subscription, const DestinationHealth& destination,
-                   std::vector<Problem>& problems) const;
+  void add_blockage_problems(const subscribed::SubscriptionHealth& subscription, const DestinationHealth& destination,
+                             std::vector<Problem>& problems) const;
 
  private:
-  [[nodiscard]] const ListedRelay* relay_of(const std::string& owner) const;
-  [[nodiscard]] bool is_abandoned(const ListedRelay* holder, const Lease& lease) const;
-  [[nodiscard]] bool shows_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const;
-  [[nodiscard]] bool blocks(const Event& predecessor) const;
+  [[nodiscard]] const ListedRelay* relay_of_lease_owner(const std::string& owner) const;
+  [[nodiscard]] bool is_lease_abandoned(const ListedRelay* holder, const Lease& lease) const;
+  [[nodiscard]] bool delivery_implies_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const;
+  [[nodiscard]] bool is_blocker(const Event& predecessor) const;
   /// Returns the first dead events, if any route makes events wait for a dead one. Sets `may_lack_some` if there may be
   /// more.
-  [[nodiscard]] std::vector<Event> dead_heads(bool& may_lack_some);
-  [[nodiscard]] std::vector<Event> retried_beyond_sample();
+  [[nodiscard]] std::vector<Event> read_blocking_dead_events(bool& may_lack_some);
+  [[nodiscard]] std::vector<Event> retrying_events_beyond_sample();
   /// Returns the first events of the head's aggregate that could be delivered if `head` did not block them.
   [[nodiscard]] std::vector<Event> events_blocked_behind(const Event& head);
   [[nodiscard]] const std::vector<PartitionLease::Holder>& partition_holders(const RouteState& route);
@@ -80,16 +80,16 @@ class StoreInspector {
   Timestamp now_;
   std::vector<RouteState> routes_;
   std::vector<ListedRelay> relays_;
-  std::optional<std::vector<Event>> sample_;
-  std::map<const RouteState*, std::vector<PartitionLease::Holder>> partitions_;
+  std::optional<std::vector<Event>> backlog_sample_;
+  std::map<const RouteState*, std::vector<PartitionLease::Holder>> partition_holders_by_route_;
 };
 
 /// Gives a route or a subscription the status `failing`, `down` or `paused` if its state says so.
-[[nodiscard]] DestinationHealth with_status(DestinationHealth one);
+[[nodiscard]] DestinationHealth with_derived_status(DestinationHealth one);
 /// Describes a route without asking who serves it, so the status is never `no_relay`.
 [[nodiscard]] DestinationHealth destination_of(RouteState route, std::uint64_t backlog);
 /// Returns the problem `failing`, `down` or `paused`, if the destination or one of its endpoints is so.
-[[nodiscard]] std::optional<Problem> outage_of(const DestinationHealth& one, Timestamp now);
+[[nodiscard]] std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp now);
 /// Returns the explanation `rate` if the destination has a rate limit. Unless `is_for_event` is set, it does so only if
 /// the backlog needs more than a second at that rate.
 [[nodiscard]] std::optional<Explanation> explain_rate_limit(const DestinationHealth& one, bool is_for_event);
@@ -97,7 +97,8 @@ class StoreInspector {
                                          const RouteFilter& routes, bool is_sampled);
 [[nodiscard]] Problem table_problem(const Finding& finding);
 /// Returns the problems `blocked` and `stale_lease` of these routes and of the subscriptions, for a relay's log.
-[[nodiscard]] std::vector<Problem> find_holdups(IEventRepository& store, const std::vector<RouteState>& routes);
+[[nodiscard]] std::vector<Problem> find_blockage_problems(IEventRepository& store,
+                                                          const std::vector<RouteState>& routes);
 
 /// Returns a text like `1 event and 2 deliveries`.
 [[nodiscard]] std::string backlog_text(std::uint64_t events, std::uint64_t deliveries);

@@ -16,17 +16,17 @@
 namespace waybill::admin {
 namespace {
 
-constexpr auto kFailedPassNote = json_note(notes::kFailedPass);
+constexpr auto kMaintenanceFailureNote = json_note(notes::kFailedPass);
 
 /// A pass's error is reported for this long. An older one has most likely been fixed, and its process may have other
 /// flags by now.
-constexpr Duration kPassErrorLifetime = std::chrono::hours{24};
+constexpr Duration kMaintenanceErrorLifetime = std::chrono::hours{24};
 /// Passes may follow each other within a second, and an error that repeats is not worth a write each time.
-constexpr Duration kRenewPassErrorEvery = std::chrono::hours{1};
-constexpr std::size_t kLongestPassError = 500;
+constexpr Duration kErrorRewriteInterval = std::chrono::hours{1};
+constexpr std::size_t kMaxMaintenanceErrorLength = 500;
 /// The number of rows that each verdict reads. After a failed pass it reads more, since unfinished events may stand
 /// before the overdue ones.
-constexpr std::size_t kRowsSampled = 100;
+constexpr std::size_t kOverdueRowsSampled = 100;
 constexpr std::size_t kRowsSampledAfterFailure = 5000;
 
 /// Returns how much longer than `age` an event may stay before it counts as overdue. Working maintenance can be late by
@@ -41,13 +41,13 @@ bool has_failed_within(const nlohmann::json& failure, Duration period, Timestamp
 
 }  // namespace
 
-void note_failed_pass(IEventRepository& store, const Retention& retention, std::string_view error) try {
+void record_maintenance_failure(IEventRepository& store, const Retention& retention, std::string_view error) try {
   if (!retention.archive_after && !retention.purge_after) return;
   const Timestamp now = store.now();
-  const std::string text = utf8::for_message(error, kLongestPassError);
+  const std::string text = utf8::for_message(error, kMaxMaintenanceErrorLength);
   const auto age = [](std::optional<Duration> one) { return one ? format_duration(*one) : std::string{}; };
-  kFailedPassNote.edit(store, [&](nlohmann::json& failure) {
-    if (text_at(failure, "error") == text && has_failed_within(failure, kRenewPassErrorEvery, now)) return;
+  kMaintenanceFailureNote.edit(store, [&](nlohmann::json& failure) {
+    if (text_at(failure, "error") == text && has_failed_within(failure, kErrorRewriteInterval, now)) return;
     failure = json_object({{"time", now},
                            {"error", text},
                            {"archive_after", age(retention.archive_after)},
@@ -57,11 +57,11 @@ void note_failed_pass(IEventRepository& store, const Retention& retention, std::
   // The caller logs the error, and the verdict finds the rows without it.
 }
 
-std::optional<Problem> find_late_retention(IEventRepository& store, const StoreRules& rules, Timestamp now) {
+std::optional<Problem> find_overdue_retention(IEventRepository& store, const StoreRules& rules, Timestamp now) {
   auto* const rows = dynamic_cast<detail::IOverdueRows*>(store.care());
   if (rows == nullptr) return std::nullopt;
-  nlohmann::json failure = kFailedPassNote.read(store);
-  const bool has_failed = has_failed_within(failure, kPassErrorLifetime, now);
+  nlohmann::json failure = kMaintenanceFailureNote.read(store);
+  const bool has_failed = has_failed_within(failure, kMaintenanceErrorLifetime, now);
   if (!has_failed) failure = nullptr;
   // A process may have its ages only as flags. The store learns of those only from the record of a failed pass.
   const Retention retention = retention_by(
@@ -73,7 +73,7 @@ std::optional<Problem> find_late_retention(IEventRepository& store, const StoreR
     if (!age || *age >= now.time_since_epoch()) continue;
     const Duration limit = *age + retention_grace_period(*age);
     const std::size_t overdue =
-        rows->sample_overdue(removal, now - limit, has_failed ? kRowsSampledAfterFailure : kRowsSampled);
+        rows->sample_overdue(removal, now - limit, has_failed ? kRowsSampledAfterFailure : kOverdueRowsSampled);
     if (overdue == 0) continue;
     Problem problem{Problem::Kind::retention, purges ? "purge-after" : "archive-after"};
     problem.reason = text_at(failure, "error");

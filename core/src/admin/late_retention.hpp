@@ -14,11 +14,11 @@
 
 namespace waybill::admin {
 
-/// Records why a pass with this retention has failed, for find_late_retention(). A failure to do so is ignored.
-void note_failed_pass(IEventRepository& store, const Retention& retention, std::string_view error);
+/// Records why a pass with this retention has failed, for find_overdue_retention(). A failure to do so is ignored.
+void record_maintenance_failure(IEventRepository& store, const Retention& retention, std::string_view error);
 
 /// Returns the problem `retention`, if the store has it. Throws StorageError.
-[[nodiscard]] std::optional<Problem> find_late_retention(IEventRepository& store, const StoreRules& rules,
-                                                         Timestamp now);
+[[nodiscard]] std::optional<Problem> find_overdue_retention(IEventRepository& store, const StoreRules& rules,
+                                                            Timestamp now);
 
 }  // namespace waybill::admin

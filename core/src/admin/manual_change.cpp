@@ -14,12 +14,12 @@
 namespace waybill::admin {
 namespace {
 
-constexpr std::size_t kIdsSearchedAtOnce = 100'000;
+constexpr std::size_t kMaxIdsPerSearchPage = 100'000;
 constexpr const char* kUnreadableRefusal =
     "it only keeps a message that gave no event; run `waybill consume URL --reread`, or cancel it";
 constexpr const char* kNoRecipientRefusal =
     "its route sends nothing, and no subscription that had it still wants it; `waybill replay` queues it for another";
-constexpr const char* kTooLateRemark = " (too late: it may have arrived)";
+constexpr const char* kLateCancelReasonSuffix = " (too late: it may have arrived)";
 
 enum class Change { retry, cancel, send };
 
@@ -29,14 +29,14 @@ class ManualChange {
  public:
   /// `is_part` says that the request covers the failed deliveries of one among many subscriptions. It skips the checks
   /// for new events and for deliveries in flight, which are costly and not needed for those.
-  ManualChange(DeliveryAccess& access, Change change, const ChangeRequest& request, bool is_part = false)
+  ManualChange(SubscriptionDeliveries& access, Change change, const ChangeRequest& request, bool is_part = false)
       : access_(access),
         store_(access.store()),
         change_(change),
         request_(request),
         subscription_(request.search.subscription),
         is_one_of_many_subscriptions_(is_part) {
-    if (change == Change::cancel && !request.dry_run && !is_part) cancel_watch_.emplace(store_, subscription_);
+    if (change == Change::cancel && !request.dry_run && !is_part) late_cancel_detector_.emplace(store_, subscription_);
     if (request.again) routes_ = saved_routes(store_).value_or(routes_);
   }
 
@@ -64,12 +64,12 @@ class ManualChange {
         // The events are cancelled, and the next relay does the rest.
       }
     }
-    if (cancel_watch_) report_late_cancels();
+    if (late_cancel_detector_) report_late_cancels();
     return std::move(result_);
   }
 
  private:
-  [[nodiscard]] StatusSet source_statuses() const {
+  [[nodiscard]] StatusSet changeable_statuses() const {
     if (change_ != Change::send) return transition(change_ == Change::retry ? Command::requeue : Command::cancel).from;
     if (!request_.again) return {Status::pending, Status::failed};
     return {Status::pending, Status::failed, Status::succeeded, Status::cancelled};
@@ -99,12 +99,12 @@ class ManualChange {
   }
 
   /// Works like apply() for a filter that allows only these ids. Returns false if it has changed nothing that it tried.
-  bool apply_to(EventFilter filter, std::vector<std::int64_t> ids) {
-    if (cancel_watch_) cancel_leased_deliveries(filter, cancel_watch_->before(ids));
+  bool apply_to_ids(EventFilter filter, std::vector<std::int64_t> ids) {
+    if (late_cancel_detector_) cancel_leased_deliveries(filter, late_cancel_detector_->check_before_cancel(ids));
     if (ids.empty()) return true;
     if (filter.ids) filter.ids = ids;
     if (!apply(filter, ids.size())) return false;
-    if (cancel_watch_) cancel_watch_->after(ids);
+    if (late_cancel_detector_) late_cancel_detector_->check_after_cancel(ids);
     return true;
   }
 
@@ -113,26 +113,26 @@ class ManualChange {
     if (ids.empty()) return;
     if constexpr (kWithSubscriptions) {
       filter.ids = ids;
-      Subscriptions{store_}.cancel(subscription_, filter, request_.reason + kTooLateRemark);
+      Subscriptions{store_}.cancel(subscription_, filter, request_.reason + kLateCancelReasonSuffix);
     }
   }
 
   void report_late_cancels() {
-    for (CancelWatch::Late& late : cancel_watch_->finish()) {
-      if (late.is_counted && result_.changed > 0) --result_.changed;
+    for (LateCancelDetector::LateCancellation& late : late_cancel_detector_->finish()) {
+      if (late.is_counted_as_cancelled && result_.changed > 0) --result_.changed;
       result_.refused.emplace_back(std::move(late.event_no), "too late: " + late.why);
     }
   }
 
   /// Returns whether the search may cancel events that a relay has taken without a claim.
-  [[nodiscard]] bool needs_cancel_watch(const EventFilter& filter) const {
-    return cancel_watch_ && store_.write_once_table() != nullptr && filter.dead != true &&
+  [[nodiscard]] bool may_cancel_too_late(const EventFilter& filter) const {
+    return late_cancel_detector_ && store_.write_once_table() != nullptr && filter.dead != true &&
            std::find(filter.statuses.begin(), filter.statuses.end(), Status::pending) != filter.statuses.end();
   }
 
   /// Avoids reading the payload, except in the archive, where only find() looks.
-  std::optional<Event> state_of(const Search& search) {
-    std::vector<Event> found = query_search(access_, search, {.limit = 1, .after_id = {}, .payloads = false});
+  std::optional<Event> read_event_state(const Search& search) {
+    std::vector<Event> found = query_by_search_filter(access_, search, {.limit = 1, .after_id = {}, .payloads = false});
     if (!found.empty()) return std::move(found.front());
     return subscription_.empty() ? store_.find(*search.filter.event_no) : std::nullopt;
   }
@@ -141,7 +141,7 @@ class ManualChange {
   std::string expire_future_lease(const Search& search, Event event) {
     if (!request_.dry_run) {
       (void)store_.expired(1);  // The call starts the lease again.
-      event = state_of(search).value_or(event);
+      event = read_event_state(search).value_or(event);
     }
     const Timestamp now = store_.now();
     const Duration left = length_if_ahead(event, now).value_or(event.lock_until.value_or(now) - now);
@@ -169,7 +169,7 @@ class ManualChange {
       if (!request_.dry_run) access_.update();
       std::map<std::string, std::vector<std::int64_t>> had;
       for (const auto& [id, deliveries] : access_.deliveries_of(events))
-        for (const DeliveryAccess::DeliverySummary& one : deliveries) had[one.subscription].push_back(id);
+        for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) had[one.subscription].push_back(id);
       for (const auto& [name, ids] : had)
         for (const std::int64_t id : name.empty() ? ids : access_.replay(name, ids, request_.dry_run))
           queued.insert(id);
@@ -183,24 +183,24 @@ class ManualChange {
   std::string apply_by_event_number(const std::string& number) {
     Search search{.subscription = subscription_};
     search.filter.event_no = number;
-    const auto event = state_of(search);
+    const auto event = read_event_state(search);
     if (!event)
       return subscription_.empty() ? "there is no such event" : subscription_ + " has no delivery of such an event";
     if (event->archived) return "it is in the archive";
     if (change_ != Change::cancel && event->event_type == kUnreadableType) return kUnreadableRefusal;
     if (event->publish_status == Status::in_progress && is_ahead(event->last_publish_time, store_.now())) {
       if (std::string why = expire_future_lease(search, *event); !why.empty()) return why;
-    } else if (!source_statuses().contains(event->publish_status)) {
+    } else if (!changeable_statuses().contains(event->publish_status)) {
       return (subscription_.empty() ? "it" : "its delivery for " + subscription_) + " is " + status_in_words(*event) +
              (change_ == Change::send && is_final(event->publish_status) ? "; --again sends it once more" : "");
     }
-    if (is_handed_over(routes_, *event))
+    if (is_handed_to_subscriptions(routes_, *event))
       return requeue_for_subscriptions({&*event, 1}).empty() ? kNoRecipientRefusal : "";
     // An event that is delivered meanwhile must not go out again.
     if (change_ == Change::send) search.filter.statuses = {event->publish_status};
-    if (apply_to(search.filter, {event->id})) return {};
+    if (apply_to_ids(search.filter, {event->id})) return {};
     // A row of an existing table that is still invalid stays dead.
-    if (const auto still = state_of(search); still && is_dead(*still) && still->fail_reason)
+    if (const auto still = read_event_state(search); still && is_dead(*still) && still->fail_reason)
       return "it stays dead: " + *still->fail_reason;
     return "it changed meanwhile, try again";
   }
@@ -211,19 +211,19 @@ class ManualChange {
     const Stats stats = store_.stats({});
     std::size_t bound = 0;
     for (const Status status : kAllStatuses)
-      if (source_statuses().contains(status)) bound += static_cast<std::size_t>(stats.of(status));
+      if (changeable_statuses().contains(status)) bound += static_cast<std::size_t>(stats.of(status));
     return bound;
   }
 
   /// Keeps in the filter only the events that must go to their route again. A pending event that is due is left out,
   /// since changing it would only restart its age.
-  void narrow_for_sending(EventFilter& filter) {
+  void keep_only_events_to_send(EventFilter& filter) {
     const Timestamp now = store_.now();
     const std::vector<Event> events = store_.query(filter, {filter.ids->size(), false, {}, false});
     filter.ids->clear();
     std::vector<Event> handed_over;
     for (const Event& event : events)
-      if (is_handed_over(routes_, event))
+      if (is_handed_to_subscriptions(routes_, event))
         handed_over.push_back(event);
       else if (event.publish_status != Status::pending || !is_due(event, now))
         filter.ids->push_back(event.id);
@@ -247,36 +247,36 @@ class ManualChange {
   }
 
   void apply_by_search(Search search) {
-    search.keep_only(source_statuses());
+    search.keep_only(changeable_statuses());
     const bool has_wrappers = !unreadable_message_events(search.filter, 1).empty();
     // An event that was sent still matches, so each is visited once by its id.
     const bool is_plain =
         !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send && !has_wrappers;
     const std::size_t limit = is_plain && !request_.limit ? max_affected_events() : request_.limit.value_or(SIZE_MAX);
-    if (is_plain && !needs_cancel_watch(search.filter)) {
+    if (is_plain && !may_cancel_too_late(search.filter)) {
       while (result_.changed < limit && apply(search.filter, std::min(request_.batch, limit - result_.changed))) {
       }
       return;
     }
     for (Page page; result_.changed < limit;) {
-      page.limit = std::min(kIdsSearchedAtOnce, limit - result_.changed);
+      page.limit = std::min(kMaxIdsPerSearchPage, limit - result_.changed);
       std::vector<std::int64_t> ids;
-      page.after_id = find_ids(access_, search, page, ids);
+      page.after_id = find_matching_ids(access_, search, page, ids);
       EventFilter filter = search.filter;  // The store checks it again, in case an event has moved on meanwhile.
       for (std::span rest(ids); !rest.empty();) {
         const auto part = rest.first(std::min(rest.size(), request_.batch));
         rest = rest.subspan(part.size());
         filter.ids.emplace(part.begin(), part.end());
         if (has_wrappers) exclude_unreadable_message_events(filter);
-        if (change_ == Change::send && !filter.ids->empty()) narrow_for_sending(filter);
-        apply_to(filter, *filter.ids);
+        if (change_ == Change::send && !filter.ids->empty()) keep_only_events_to_send(filter);
+        apply_to_ids(filter, *filter.ids);
       }
       if (!page.after_id && ids.empty()) break;
       if (!page.after_id) page.after_id = ids.back();
     }
   }
 
-  DeliveryAccess& access_;
+  SubscriptionDeliveries& access_;
   IEventRepository& store_;
   Change change_;
   const ChangeRequest& request_;
@@ -284,14 +284,14 @@ class ManualChange {
   bool is_one_of_many_subscriptions_;
   std::vector<RouteState> routes_;  ///< They are read only for ChangeRequest::again.
   ChangeResult result_;
-  std::optional<CancelWatch> cancel_watch_;
+  std::optional<LateCancelDetector> late_cancel_detector_;
 };
 
 /// Retries or cancels the deliveries of the events that a request names, after ManualChange has changed the events.
 class DeliveryChange {
  public:
   /// Construct it before the events are changed, because it reads their present state.
-  DeliveryChange(DeliveryAccess& access, Change change, const ChangeRequest& request)
+  DeliveryChange(SubscriptionDeliveries& access, Change change, const ChangeRequest& request)
       : access_(access), is_cancel_(change == Change::cancel), request_(request) {
     for (const std::string& number : request.numbers) {
       EventFilter filter;
@@ -306,7 +306,7 @@ class DeliveryChange {
   void run(ChangeResult& result) {
     const bool writes = !request_.dry_run;
     if (is_cancel_ && writes) access_.update();
-    const std::map<std::string, std::vector<std::int64_t>> chosen = choose(result);
+    const std::map<std::string, std::vector<std::int64_t>> chosen = select_deliveries(result);
     if (chosen.empty()) return;
     // A relay may take a delivery just before the change or release it just after, so the leases are read both times.
     std::map<std::int64_t, std::string> taken = taken_deliveries();
@@ -333,7 +333,7 @@ class DeliveryChange {
   }
 
  private:
-  [[nodiscard]] bool is_selected(const Event& event, const DeliveryAccess::DeliverySummary& delivery) const {
+  [[nodiscard]] bool is_selected(const Event& event, const SubscriptionDeliveries::DeliverySummary& delivery) const {
     using State = Delivery::State;
     if (delivery.state == State::retrying || delivery.state == State::dead) return true;
     if (!is_cancel_ || (delivery.state != State::waiting && delivery.state != State::behind)) return false;
@@ -342,7 +342,7 @@ class DeliveryChange {
   }
 
   /// Returns the ids of the events by subscription, and counts the deliveries that it leaves out.
-  [[nodiscard]] std::map<std::string, std::vector<std::int64_t>> choose(ChangeResult& result) {
+  [[nodiscard]] std::map<std::string, std::vector<std::int64_t>> select_deliveries(ChangeResult& result) {
     constexpr std::size_t kEventsAtOnce = 500;
     std::map<std::string, std::vector<std::int64_t>> chosen;
     for (auto next = events_.begin(); next != events_.end();) {
@@ -353,7 +353,7 @@ class DeliveryChange {
         // Whoever cancels an event that has failed gives up on its route, and one in progress is not cancelled at all.
         const bool is_about_route =
             event.publish_status == Status::in_progress || (event.retry_count > 0 && !is_final(event.publish_status));
-        for (const DeliveryAccess::DeliverySummary& one : deliveries) {
+        for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) {
           if (!is_selected(event, one)) continue;
           if (is_about_route && !request_.search.with_deliveries)
             ++result.left_out;
@@ -381,18 +381,18 @@ class DeliveryChange {
       for (const std::int64_t id : part) (taken.contains(id) ? late : early).push_back(id);
       if (!early.empty())
         count += is_cancel_ ? access_.cancel(name, early, request_.reason) : access_.requeue(name, early);
-      if (!late.empty()) count += access_.cancel(name, late, request_.reason + kTooLateRemark);
+      if (!late.empty()) count += access_.cancel(name, late, request_.reason + kLateCancelReasonSuffix);
     }
     return count;
   }
 
-  DeliveryAccess& access_;
+  SubscriptionDeliveries& access_;
   bool is_cancel_;
   const ChangeRequest& request_;
   std::map<std::int64_t, Event> events_;  ///< They are as they were before the change.
 };
 
-ChangeResult change_by_numbers(DeliveryAccess& access, Change change, const ChangeRequest& request) {
+ChangeResult change_by_event_numbers(SubscriptionDeliveries& access, Change change, const ChangeRequest& request) {
   if constexpr (kWithSubscriptions) {
     const Search& search = request.search;
     if (search.subscription.empty() && !search.routes_only && (change == Change::cancel || search.with_deliveries) &&
@@ -409,8 +409,8 @@ ChangeResult change_by_numbers(DeliveryAccess& access, Change change, const Chan
 /// Changes the events, and then the deliveries that the request covers. For a search those are any failed ones for a
 /// retry, and otherwise the dead ones. Those that it leaves out are counted.
 ChangeResult change_with_deliveries(IEventRepository& store, Change change, const ChangeRequest& request) {
-  DeliveryAccess access(store);
-  if (!request.numbers.empty()) return change_by_numbers(access, change, request);
+  SubscriptionDeliveries access(store);
+  if (!request.numbers.empty()) return change_by_event_numbers(access, change, request);
   ChangeResult result = ManualChange{access, change, request}.run();
   if (change != Change::retry && request.search.filter.dead != true) return result;
   ChangeRequest part = request;
@@ -426,7 +426,8 @@ ChangeResult change_with_deliveries(IEventRepository& store, Change change, cons
   return result;
 }
 
-std::size_t replay_search(IEventRepository& store, const Subscription& subscription, Search search, bool dry_run) {
+std::size_t replay_matching_events(IEventRepository& store, const Subscription& subscription, Search search,
+                                   bool dry_run) {
   const EventFilter& filter = search.filter;
   if (!search.subscription.empty() || !filter.statuses.empty() || filter.dead || filter.due || filter.lease_expired ||
       filter.min_retry_count)
@@ -470,16 +471,17 @@ ChangeResult send_events(IEventRepository& store, const ChangeRequest& request) 
   if (has_final && !request.again) throw ConfigError("delivered and cancelled events are sent only with --again");
   if (filter.statuses.empty() && !filter.dead && !filter.due)
     filter.statuses = {request.again ? Status::succeeded : Status::pending};
-  admin::DeliveryAccess access(store);
+  admin::SubscriptionDeliveries access(store);
   return admin::ManualChange{access, admin::Change::send, narrowed}.run();
 }
 
 std::size_t replay_events(IEventRepository& store, const Subscription& subscription, const ChangeRequest& request) {
-  if (request.numbers.empty()) return admin::replay_search(store, subscription, request.search, request.dry_run);
+  if (request.numbers.empty())
+    return admin::replay_matching_events(store, subscription, request.search, request.dry_run);
   std::size_t count = 0;
   for (Search search; const std::string& number : request.numbers) {
     search.filter.event_no = number;
-    count += admin::replay_search(store, subscription, search, request.dry_run);
+    count += admin::replay_matching_events(store, subscription, search, request.dry_run);
     if (request.progress && !request.dry_run) request.progress(count);
   }
   return count;

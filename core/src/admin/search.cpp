@@ -25,17 +25,17 @@ using Input = SearchTerm::Input;
 // This keeps each request, and its snapshot, short.
 constexpr std::size_t kMaxEventsSearched = 1'000'000;
 constexpr std::size_t kMaxPayloadsSearched = 10'000;
-constexpr std::size_t kMostPayloadBytes = std::size_t{64} << 20U;
-constexpr std::size_t kLongestPattern = 4000;  // No failure reason has more bytes.
+constexpr std::size_t kMaxPayloadBytesSearched = std::size_t{64} << 20U;
+constexpr std::size_t kMaxPatternBytes = 4000;  // No failure reason has more bytes.
 
 /// Matches a text against any of several globs, ignoring the case of ASCII letters.
-class Patterns {
+class GlobMatcher {
  public:
   /// Commas separate the patterns of a name, and one without a wildcard is a prefix. With `anywhere`, the whole text is
   /// one pattern that may match any part.
-  Patterns(std::string_view text, bool anywhere) {
+  GlobMatcher(std::string_view text, bool anywhere) {
     constexpr std::string_view kEllipsis = "…";  // `list` ends a truncated text with it.
-    if (text.size() > kLongestPattern) throw ConfigError("the pattern is longer than any text of an event");
+    if (text.size() > kMaxPatternBytes) throw ConfigError("the pattern is longer than any text of an event");
     for (const std::string_view part : anywhere ? std::vector{text} : detail::split_at(',', text)) {
       std::string& glob = globs_.emplace_back(detail::folded(part));
       // Otherwise `a,$UNSET` would cancel every event.
@@ -77,31 +77,32 @@ void add_time_bound(const Input& in) {
   if (!bound) throw ConfigError("'" + in.text + "' is not a time; write it like 2026-11-30T17:38:00Z or 2h");
 }
 
-void add_pattern_test(const Input& in, bool anywhere, bool (*fits)(Patterns&, const EventSummary&)) {
+void add_pattern_test(const Input& in, bool anywhere, bool (*fits)(GlobMatcher&, const EventSummary&)) {
   in.search.tests.emplace_back(
-      [like = Patterns(in.text, anywhere), fits](const EventSummary& event) mutable { return fits(like, event); });
+      [like = GlobMatcher(in.text, anywhere), fits](const EventSummary& event) mutable { return fits(like, event); });
 }
 
 template <auto kField, bool kAnywhere = false>
 void add_field_pattern(const Input& in) {
-  add_pattern_test(in, kAnywhere, [](Patterns& like, const EventSummary& event) { return like(event.*kField); });
+  add_pattern_test(in, kAnywhere, [](GlobMatcher& like, const EventSummary& event) { return like(event.*kField); });
 }
 
 template <auto kLeft, char kBetween, auto kRight>
 void add_field_pair_pattern(const Input& in) {
-  add_pattern_test(
-      in, false, [](Patterns& like, const EventSummary& event) { return like(event.*kLeft, kBetween, event.*kRight); });
+  add_pattern_test(in, false, [](GlobMatcher& like, const EventSummary& event) {
+    return like(event.*kLeft, kBetween, event.*kRight);
+  });
 }
 
-void search_anywhere(const Input& in) {
-  add_pattern_test(in, true, [](Patterns& like, const EventSummary& event) {
+void add_any_field_pattern(const Input& in) {
+  add_pattern_test(in, true, [](GlobMatcher& like, const EventSummary& event) {
     return like(event.event_no) || like(event.event_type) || like(event.aggregate_type, '/', event.aggregate_id) ||
            like(event.publish_channel, ':', event.topic) || like(event.trace_id) || like(event.fail_reason);
   });
 }
 
 /// Both parts of TYPE/ID may hold slashes, so the type is the shortest one with which the store has such an event.
-void search_aggregate(const Input& in) {
+void add_aggregate_condition(const Input& in) {
   constexpr int kMostTries = 8;  // Each may read the whole table.
   if (in.search.filter.aggregate_type || in.search.filter.aggregate_id)
     throw ConfigError("give the aggregate, or its type and id, but not both");
@@ -120,12 +121,12 @@ void search_aggregate(const Input& in) {
   in.search.filter = split(slash, in.search.filter);
 }
 
-void search_retries(const Input& in) {
+void add_min_retries_condition(const Input& in) {
   in.search.filter.min_retry_count = detail::parse_number<std::int32_t>(in.text);
   if (in.search.filter.min_retry_count < 0) throw ConfigError("'" + in.text + "' is not a whole number from 0");
 }
 
-void search_route(const Input& in) {
+void add_route_condition(const Input& in) {
   const auto routes = saved_routes(in.store).value_or(std::vector<RouteState>{});
   // With no routes known, `cancel --route none` would take every event.
   if (routes.empty()) throw ConfigError("no relay has run on this store, so its routes are not known");
@@ -145,17 +146,18 @@ void search_route(const Input& in) {
       });
 }
 
-void search_deliveries(const Input& in) {
+void set_deliveries_included(const Input& in) {
   const std::string_view word = detail::find_choice(in.text, "include|exclude");
   if (word.empty()) throw ConfigError("must be include or exclude, not '" + in.text + "'");
   (word == "include" ? in.search.with_deliveries : in.search.routes_only) = true;
 }
 
-void add_ids_with_payload(DeliveryAccess& access, const Search& search, Patterns& like, std::set<std::int64_t>& ids) {
-  Page page{.limit = 500, .newest_first = true, .after_id = {}, .max_bytes = kMostPayloadBytes / 16};
-  for (std::size_t count = 0, bytes = 0; count < kMaxPayloadsSearched && bytes < kMostPayloadBytes;) {
+void add_ids_with_payload(SubscriptionDeliveries& access, const Search& search, GlobMatcher& like,
+                          std::set<std::int64_t>& ids) {
+  Page page{.limit = 500, .newest_first = true, .after_id = {}, .max_bytes = kMaxPayloadBytesSearched / 16};
+  for (std::size_t count = 0, bytes = 0; count < kMaxPayloadsSearched && bytes < kMaxPayloadBytesSearched;) {
     page.limit = std::min(page.limit, kMaxPayloadsSearched - count);
-    const std::vector<Event> events = query_search(access, search, page);
+    const std::vector<Event> events = query_by_search_filter(access, search, page);
     for (const Event& event : events) {
       bytes += event.event_payload.size();
       if (like(event.event_payload)) ids.insert(event.id);
@@ -167,10 +169,10 @@ void add_ids_with_payload(DeliveryAccess& access, const Search& search, Patterns
 }
 
 /// No index helps with payloads, so only the newest events that the store's filter leaves are read.
-void search_payloads(const Input& in) {
-  Patterns like(in.text, true);
+void add_payload_pattern(const Input& in) {
+  GlobMatcher like(in.text, true);
   std::set<std::int64_t> ids;
-  DeliveryAccess access(in.store);
+  SubscriptionDeliveries access(in.store);
   add_ids_with_payload(access, in.search, like, ids);
   if (in.search.filter.dead == true || !in.search.filter.statuses.empty())
     for (const std::string& name : failing_subscriptions(in.store, in.search))
@@ -191,7 +193,7 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"aggregate_type", "--aggregate-type", "TYPE", "this aggregate type",
      add_exact_condition<&EventFilter::aggregate_type>},
     {"aggregate_id", "--aggregate-id", "ID", "this aggregate id", add_exact_condition<&EventFilter::aggregate_id>},
-    {"aggregate", "--aggregate", "TYPE[/ID]", "this aggregate type, or this one aggregate", search_aggregate},
+    {"aggregate", "--aggregate", "TYPE[/ID]", "this aggregate type, or this one aggregate", add_aggregate_condition},
     {"trace_id", "--trace", "ID", "this trace id", add_exact_condition<&EventFilter::trace_id>},
     {"subscription", "--subscription", "NAME",
      "this subscription's deliveries instead of the events; a delivery has its own status, failures and reason",
@@ -199,9 +201,10 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"deliveries", "--deliveries", "include|exclude",
      "whether `retry`, `cancel` with numbers, and any command with --status dead select subscriptions' deliveries as "
      "well as events; by default they do, except `cancel` of what is dead or has failed on its route",
-     search_deliveries},
+     set_deliveries_included},
     {"search", "--search", "TEXT",
-     "text anywhere in the event number, type, aggregate, channel, topic, trace id or failure reason", search_anywhere},
+     "text anywhere in the event number, type, aggregate, channel, topic, trace id or failure reason",
+     add_any_field_pattern},
     {"event_no_like", "--event-no-like", "PATTERNS", "event numbers that match these patterns",
      add_field_pattern<&EventSummary::event_no>},
     {"topic_like", "--topic-like", "PATTERNS",
@@ -221,31 +224,32 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"reason_like", "--reason-like", "TEXT", "text anywhere in the failure reason; may hold the wildcards * and ?",
      add_field_pattern<&EventSummary::fail_reason, true>},
     {"route", "--route", "ROUTE",
-     "events whose first matching route has this pattern, name or URL; none: events that match no route", search_route},
+     "events whose first matching route has this pattern, name or URL; none: events that match no route",
+     add_route_condition},
     {"group", "--group", "ID", "events of the group with this id, from the first column of `list --group-by`",
-     search_group},
+     add_failure_group_condition},
     {"created_from", "--since", "TIME",
      "created at or after: 2026-11-30, '2026-11-30 17:38' (UTC), RFC 3339, or 2h for two hours ago",
      add_time_bound<&EventFilter::created_from>},
     {"created_until", "--until", "TIME", "created before this time, written as for --since",
      add_time_bound<&EventFilter::created_until>},
-    {"min_retry_count", "--min-retries", "N", "failed at least N times", search_retries},
+    {"min_retry_count", "--min-retries", "N", "failed at least N times", add_min_retries_condition},
     {"in_payload", "--in-payload", "TEXT",
-     "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", search_payloads},
+     "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", add_payload_pattern},
 });
 
-FoundEvents find_without_merging_deliveries(DeliveryAccess& access, const Search& search, const Page& page) {
+FoundEvents find_without_merging_deliveries(SubscriptionDeliveries& access, const Search& search, const Page& page) {
   Search chosen{search.filter, {}, search.subscription};
   FoundEvents found;
-  if (!search.tests.empty()) found.next = find_ids(access, search, page, chosen.filter.ids.emplace());
-  found.events = query_search(access, chosen, page);
+  if (!search.tests.empty()) found.next = find_matching_ids(access, search, page, chosen.filter.ids.emplace());
+  found.events = query_by_search_filter(access, chosen, page);
   if (is_full(page, found.events)) found.next = found.events.back().id;
   return found;
 }
 
 /// Merges a subscription's dead deliveries into a page of events. The merged page ends where the earlier of the two
 /// ends, so that the next page skips nothing.
-void merge_deliveries(DeliveryAccess& access, const Search& search, const Page& page, FoundEvents& found) {
+void merge_deliveries(SubscriptionDeliveries& access, const Search& search, const Page& page, FoundEvents& found) {
   FoundEvents more = find_without_merging_deliveries(access, search, page);
   const auto precedes = [&, tables = access.store().subscription_tables()](std::int64_t a, std::int64_t b) {
     return page.newest_first ? tables->is_before(b, a) : tables->is_before(a, b);
@@ -276,20 +280,20 @@ std::vector<std::string> failing_subscriptions([[maybe_unused]] IEventRepository
   return {};
 }
 
-std::vector<Event> query_search(DeliveryAccess& access, const Search& search, const Page& page) {
+std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const Search& search, const Page& page) {
   if constexpr (kWithSubscriptions) {
     if (!search.subscription.empty()) return access.query(search.subscription, search.filter, page);
   }
   return access.store().query(search.filter, page);
 }
 
-void scan_search(DeliveryAccess& access, const Search& search, Page page, const GlanceVisitor& visit) {
+void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const GlanceVisitor& visit) {
   if (search.subscription.empty()) return access.store().scan(search.filter, page, visit);
-  scan_by_pages(page, visit, [&](const Page& part) { return query_search(access, search, part); });
+  scan_by_pages(page, visit, [&](const Page& part) { return query_by_search_filter(access, search, part); });
 }
 
-std::optional<std::int64_t> find_ids(DeliveryAccess& access, const Search& search, const Page& page,
-                                     std::vector<std::int64_t>& ids) {
+std::optional<std::int64_t> find_matching_ids(SubscriptionDeliveries& access, const Search& search, const Page& page,
+                                              std::vector<std::int64_t>& ids) {
   std::optional<std::int64_t> next;
   std::size_t looked = 0;
   const std::size_t most = search.tests.empty() ? std::min(page.limit, kMaxEventsSearched) : kMaxEventsSearched;
@@ -375,12 +379,12 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
 }
 
 void scan_search(IEventRepository& store, const Search& search, Page page, const GlanceVisitor& visit) {
-  admin::DeliveryAccess access(store);
+  admin::SubscriptionDeliveries access(store);
   admin::scan_search(access, search, page, visit);
 }
 
 FoundEvents find_events(IEventRepository& store, const Search& search, const Page& page) {
-  admin::DeliveryAccess access(store);
+  admin::SubscriptionDeliveries access(store);
   FoundEvents found = admin::find_without_merging_deliveries(access, search, page);
   if (search.with_deliveries && search.subscription.empty())
     found.handovers = admin::handovers_of(access, found.events);

@@ -25,14 +25,15 @@ namespace admin {
 /// Returns the subscriptions that may have failed deliveries, unless the search is about one or about routes only.
 [[nodiscard]] std::vector<std::string> failing_subscriptions(IEventRepository& store, const Search& search);
 /// Works like IEventQueries::query(), also for a subscription. It ignores the search's tests.
-[[nodiscard]] std::vector<Event> query_search(DeliveryAccess& access, const Search& search, const Page& page);
+[[nodiscard]] std::vector<Event> query_by_search_filter(SubscriptionDeliveries& access, const Search& search,
+                                                        const Page& page);
 /// Works like waybill::scan_search().
-void scan_search(DeliveryAccess& access, const Search& search, Page page, const GlanceVisitor& visit);
+void scan_search(SubscriptionDeliveries& access, const Search& search, Page page, const GlanceVisitor& visit);
 /// Adds the ids of a page to `ids`, and returns what find_events() returns as `next`.
-std::optional<std::int64_t> find_ids(DeliveryAccess& access, const Search& search, const Page& page,
-                                     std::vector<std::int64_t>& ids);
+std::optional<std::int64_t> find_matching_ids(SubscriptionDeliveries& access, const Search& search, const Page& page,
+                                              std::vector<std::int64_t>& ids);
 /// Narrows the search to the failure group with that id.
-void search_group(const SearchTerm::Input& input);
+void add_failure_group_condition(const SearchTerm::Input& input);
 
 }  // namespace admin
 }  // namespace waybill

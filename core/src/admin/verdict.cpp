@@ -37,12 +37,12 @@ class VerdictBuilder {
  public:
   VerdictBuilder(const HealthFacts& facts, const HealthOptions& options) : facts_(facts), options_(options) {}
 
-  HealthVerdict judge(const StoreStatus& own) && {
+  HealthVerdict build_verdict(const StoreStatus& own) && {
     measure_counts();
     measure_losses();
     if (!facts_.unwatched.empty())
-      count("unwatched", facts_.unwatched + " not checked: this account may not read them", 1, {});
-    measure_table();
+      add_count_measure("unwatched", facts_.unwatched + " not checked: this account may not read them", 1, {});
+    measure_writer_findings();
     const std::vector<Problem> problems = problems_by_thresholds();
     using enum Problem::Kind;
     for (const Kind kind :
@@ -56,8 +56,8 @@ class VerdictBuilder {
  private:
   static std::uint64_t seconds_in(Duration time) { return static_cast<std::uint64_t>(time / std::chrono::seconds{1}); }
 
-  HealthMeasure& count(std::string_view name, std::string text, std::uint64_t value,
-                       HealthThreshold<std::size_t> limits) {
+  HealthMeasure& add_count_measure(std::string_view name, std::string text, std::uint64_t value,
+                                   HealthThreshold<std::size_t> limits) {
     const HealthLevel level = limits.level_of(static_cast<std::size_t>(value));
     return measures_.emplace_back(
         HealthMeasure{std::string{name}, std::move(text), level, value, limits.warn, limits.crit});
@@ -87,14 +87,15 @@ class VerdictBuilder {
     const auto most = std::max_element(facts_.subscriptions.begin(), facts_.subscriptions.end(),
                                        [](const auto& a, const auto& b) { return a.dead < b.dead; });
     if (totals.dead > facts_.stats.dead) dead += " with " + std::to_string(most->dead) + of + most->subscription.name;
-    count("backlog", "backlog " + std::to_string(totals.backlog), totals.backlog, options_.backlog);
+    add_count_measure("backlog", "backlog " + std::to_string(totals.backlog), totals.backlog, options_.backlog);
     time("oldest", "oldest " + format_age(age) + (totals.oldest_of.empty() ? "" : of + totals.oldest_of), age,
          options_.age);
-    count("dead", dead, totals.dead, options_.dead);
+    add_count_measure("dead", dead, totals.dead, options_.dead);
     if (facts_.waits_ahead > 0)
-      count("ahead", "clock set back: " + counted(facts_.waits_ahead, "event") + " leased or put off in the future",
-            facts_.waits_ahead, options_.ahead);
-    if (!facts_.clock_doubt.empty()) count("clock", facts_.clock_doubt, 1, options_.ahead);
+      add_count_measure("ahead",
+                        "clock set back: " + counted(facts_.waits_ahead, "event") + " leased or put off in the future",
+                        facts_.waits_ahead, options_.ahead);
+    if (!facts_.clock_doubt.empty()) add_count_measure("clock", facts_.clock_doubt, 1, options_.ahead);
   }
 
   /// A loss can't be repaired, so it warns for a limited time only. The text names the latest loss and any salvage, so
@@ -113,13 +114,13 @@ class VerdictBuilder {
     }
     if (losses.empty()) return;
     if (unnamed_losses > 0) text += "; and " + counted(unnamed_losses, "earlier case");
-    HealthMeasure& measure = count("lost", text, losses.size(), {1, 0});
+    HealthMeasure& measure = add_count_measure("lost", text, losses.size(), {1, 0});
     measure.is_private = true;
     measure.problems = std::move(losses);
   }
 
   /// All findings count towards a warning, and the errors among them towards critical. The first of the worst is named.
-  void measure_table() {
+  void measure_writer_findings() {
     const std::vector<Finding>& findings = facts_.findings;
     if (findings.empty()) return;
     const Finding& worst = *std::max_element(findings.begin(), findings.end(),
@@ -129,7 +130,7 @@ class VerdictBuilder {
     const auto errors = static_cast<std::size_t>(std::count_if(
         findings.begin(), findings.end(), [](const Finding& one) { return one.level == Finding::Level::error; }));
     const auto [warn, crit] = options_.table;
-    HealthMeasure& measure = count("table", text, findings.size(), {warn, errors >= crit ? crit : 0});
+    HealthMeasure& measure = add_count_measure("table", text, findings.size(), {warn, errors >= crit ? crit : 0});
     measure.is_private = true;
     for (const Finding& one : findings) measure.problems.push_back(admin::table_problem(one));
   }
@@ -165,14 +166,14 @@ class VerdictBuilder {
     if (problems.empty()) return;
     using enum Problem::Kind;
     const bool counts_events = kind == blocked || kind == overdue || kind == stale_lease || kind == no_route;
-    HealthMeasure& measure = measure_kind(problems[worst], counts_events ? events : problems.size());
-    measure.level = std::max(measure.level, least_level(problems[worst]));
+    HealthMeasure& measure = add_measure_for_problem(problems[worst], counts_events ? events : problems.size());
+    measure.level = std::max(measure.level, min_level_for_problem(problems[worst]));
     measure.is_private = true;
     measure.problems = std::move(problems);
     measure.worst = worst;
   }
 
-  HealthMeasure& measure_kind(const Problem& worst, std::uint64_t number) {
+  HealthMeasure& add_measure_for_problem(const Problem& worst, std::uint64_t number) {
     const std::string_view name = to_string(worst.kind);
     if (worst.kind == Kind::down || worst.kind == Kind::failing) {
       HealthThreshold<Duration> limits = options_.down;
@@ -184,11 +185,11 @@ class VerdictBuilder {
     // A failing source has no `since` in its first two seconds, in which it may still be connecting.
     const bool warns = worst.kind == Kind::relay_failing || worst.kind == Kind::retention ||
                        (worst.kind == Kind::source_failing && worst.since);
-    return count(name, worst.detail, number, {warns ? 1U : 0U, 0});
+    return add_count_measure(name, worst.detail, number, {warns ? 1U : 0U, 0});
   }
 
   /// Returns the lowest level that a problem has, whatever its measure's own thresholds say.
-  [[nodiscard]] HealthLevel least_level(const Problem& problem) const {
+  [[nodiscard]] HealthLevel min_level_for_problem(const Problem& problem) const {
     const HealthLevel if_strict = is_strict_ ? HealthLevel::warning : HealthLevel::ok;
     switch (problem.kind) {
       case Kind::down:
@@ -215,13 +216,13 @@ class VerdictBuilder {
     const auto says_it = [&](const Problem& one) { return !one.reason.empty() && own.problem.ends_with(one.reason); };
     const std::vector<Problem>& recorded = facts_.health.problems;
     if (!own.problem.empty() && std::none_of(recorded.begin(), recorded.end(), says_it))
-      count("not_ready", "this process can't work: " + own.problem, 1, {1, 0}).is_private = true;
+      add_count_measure("not_ready", "this process can't work: " + own.problem, 1, {1, 0}).is_private = true;
     if (!options_.warns_of_own_routes) return;
     for (const RouteStatus& route : own.routes) {
       const bool is_well = route.up && !route.failing && route.endpoints_paused == 0;
       if (is_well || route.paused || worst_level() != HealthLevel::ok) continue;
       const char* trouble = route.failing ? " is failing" : " can't deliver some of its events";
-      count("own_route", "the route " + route.name + (route.up ? trouble : " is down"), 1, {1, 0});
+      add_count_measure("own_route", "the route " + route.name + (route.up ? trouble : " is down"), 1, {1, 0});
     }
   }
 
@@ -277,7 +278,7 @@ HealthFacts read_health_facts(IEventRepository& store, std::span<const std::stri
 }
 
 HealthVerdict judge_health(const HealthFacts& facts, const StoreStatus& own, const HealthOptions& options) {
-  return VerdictBuilder(facts, options).judge(own);
+  return VerdictBuilder(facts, options).build_verdict(own);
 }
 
 HealthVerdict judge_health(IEventRepository& store, std::span<const std::string> sources, const StoreStatus& own,

@@ -60,7 +60,7 @@ void require_content_type(std::string_view type) {
 
 std::string binary_payload(std::string_view content_type, std::string_view bytes) {
   require_content_type(content_type);
-  JsonLine line{JsonLine::OnBadUtf8::strict, 64 + content_type.size() + bytes.size() / 3 * 4};
+  JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, 64 + content_type.size() + bytes.size() / 3 * 4};
   line.text(kContentTypeMemberName, content_type);
   line.text(kBase64MemberName, base64_encode(bytes));
   return std::move(line).finish();

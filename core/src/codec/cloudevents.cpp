@@ -25,8 +25,9 @@ namespace {
 /// Writes the event's headers as extension attributes. Unless `taken` is nullptr, the transport uses those names and
 /// kStreamAttributes itself, and a header with such a name gets the prefix `waybill`.
 template <class Sink>
-void put_extensions(Sink& line, const Envelope& envelope, std::string_view headers, const ExtraAttributes* taken) {
-  bool exact = envelope.exact;
+void write_extension_attributes(Sink& line, const Envelope& envelope, std::string_view headers,
+                                const ExtraAttributes* taken) {
+  bool is_lossless = envelope.is_lossless;
   for (const JsonMember& extension : envelope.extensions) {
     const auto same = [&](const auto& other) { return other.first == extension.key; };
     const bool gives_way =
@@ -35,19 +36,19 @@ void put_extensions(Sink& line, const Envelope& envelope, std::string_view heade
     const std::string name = gives_way ? "waybill" + extension.key : extension.key;
     if (extension.kind == JsonKind::string) {
       line.text(name, extension.text);
-    } else if constexpr (std::is_same_v<Sink, JsonLine>) {
+    } else if constexpr (std::is_same_v<Sink, JsonObjectWriter>) {
       line.raw(name, extension.text);
     } else {  // where all is text
       line.text(name, extension.text);
-      exact = false;
+      is_lossless = false;
     }
   }
-  if (!exact) line.text("waybillheaders", on_one_line(headers));
+  if (!is_lossless) line.text("waybillheaders", on_one_line(headers));
 }
 
-/// Writes all attributes, but not the data. `Sink` is JsonLine or AttributeList.
+/// Writes all attributes, but not the data. `Sink` is JsonObjectWriter or AttributeList.
 template <class Sink>
-void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken = nullptr) {
+void write_attributes(Sink& line, const Event& event, const ExtraAttributes* taken = nullptr) {
   Envelope envelope = envelope_of(event);
   if (auto body = binary_body(event.event_payload)) envelope.datacontenttype = std::move(body->content_type);
   const std::string& given_source = envelope.source ? *envelope.source : event.event_source;
@@ -59,7 +60,7 @@ void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken
   const std::string subject = envelope.subject ? *envelope.subject : event.aggregate_type + "/" + event.aggregate_id;
   if (!subject.empty()) line.text("subject", subject);
   line.text("time", envelope.time ? *envelope.time : format_time(event.create_time));
-  line.text("datacontenttype", envelope.datacontenttype ? *envelope.datacontenttype : kJsonType);
+  line.text("datacontenttype", envelope.datacontenttype ? *envelope.datacontenttype : kJsonContentType);
   line.text("aggregatetype", event.aggregate_type);
   line.text("aggregateid", event.aggregate_id);
   line.number("eventversion", event.event_version);
@@ -69,11 +70,11 @@ void put_attributes(Sink& line, const Event& event, const ExtraAttributes* taken
   line.text_if_set("routingkey", event.routing_key);
   line.text_if_set("traceid", event.trace_id);
   if (envelope.id) line.text("waybillno", event.event_no);
-  if (const auto receipt = receipt_of(event)) {
+  if (const auto receipt = parse_received_from(event)) {
     if (!receipt->origin.empty()) line.text("waybillorigin", receipt->origin);
-    if (!receipt->first_no.empty()) line.text("waybillid", receipt->first_no);
+    if (!receipt->original_event_no.empty()) line.text("waybillid", receipt->original_event_no);
   }
-  if (event.event_headers) put_extensions(line, envelope, *event.event_headers, taken);
+  if (event.event_headers) write_extension_attributes(line, envelope, *event.event_headers, taken);
 }
 
 /// Attributes as names and texts, for transports that have a place of their own for each.
@@ -109,28 +110,29 @@ std::string column_with_bad_utf8(const Event& event) {
   throw InvalidEvent(column, column + " of event '" + utf8::for_message(event.event_no) + "' is not valid UTF-8");
 }
 
-void check_name(std::string_view name) {
+void require_valid_attribute_name(std::string_view name) {
   if (name.empty() || !std::all_of(name.begin(), name.end(), [](char c) { return is_lower(c) || is_digit(c); }))
     throw InvalidEvent(utf8::for_message(name),
                        "attribute '" + utf8::for_message(name) + "': names are lower-case letters and digits");
 }
 
 /// Twice as many as fit into an event's headers. A member takes twenty times the memory of its shortest text.
-constexpr std::size_t kMostAttributes = 20'000;
+constexpr std::size_t kMaxAttributesPerEvent = 20'000;
 
 void check_attribute_count(std::size_t count) {
-  if (count > kMostAttributes)
+  if (count > kMaxAttributesPerEvent)
     throw InvalidEvent("event_headers",
-                       "more than " + std::to_string(kMostAttributes) + " attributes for event_headers");
+                       "more than " + std::to_string(kMaxAttributesPerEvent) + " attributes for event_headers");
 }
 
 /// The attributes of one CloudEvent by name. Refers to the line.
-class Attributes {
+class ParsedAttributes {
  public:
-  explicit Attributes(std::string_view line) : members_(read_members(line, kMostAttributes + 1)) {
+  explicit ParsedAttributes(std::string_view line)
+      : members_(parse_members_strictly(line, kMaxAttributesPerEvent + 1)) {
     check_attribute_count(members_.size());
     for (const JsonMember& member : members_)
-      if (member.key != "data_base64") check_name(member.key);
+      if (member.key != "data_base64") require_valid_attribute_name(member.key);
   }
 
   [[nodiscard]] const std::vector<JsonMember>& members() const { return members_; }
@@ -157,21 +159,21 @@ class Attributes {
 };
 
 /// Returns the value to store in the attribute's column. If it must be shortened, the whole value goes into `headers`.
-std::string fit_column(std::string_view name, const std::string& value, JsonLine& headers) {
+std::string truncate_to_column(std::string_view name, const std::string& value, JsonObjectWriter& headers) {
   std::string column = fitted(value);
-  if (column != value) headers.text(std::string{kKept}.append(name), value);
+  if (column != value) headers.text(std::string{kPreservedAttributePrefix}.append(name), value);
   return column;
 }
 
 /// A subject that is no TYPE/ID names something within its source. Without one, the event waits for no other.
-void aggregate_by_subject(const std::string& subject, NewEvent& event) {
+void set_aggregate_from_subject(const std::string& subject, NewEvent& event) {
   const std::size_t slash = subject.find('/');
   const bool has_both = slash != std::string::npos && slash > 0 && slash + 1 < subject.size();
   event.aggregate_type = has_both ? fitted(subject.substr(0, slash)) : event.event_source;
   event.aggregate_id = subject.empty() ? event.event_no : fitted(subject.substr(has_both ? slash + 1 : 0));
 }
 
-void read_aggregate(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+void read_aggregate(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
   std::optional<std::string> type = attributes.text("aggregatetype");
   std::optional<std::string> id = attributes.text("aggregateid");
   if (id && !type) refuse("aggregatetype", "is required beside aggregateid");
@@ -183,21 +185,21 @@ void read_aggregate(const Attributes& attributes, NewEvent& event, JsonLine& hea
     event.aggregate_type = fitted(std::move(*type));
     event.aggregate_id = fitted(std::move(*id));
   } else {
-    aggregate_by_subject(subject, event);
+    set_aggregate_from_subject(subject, event);
   }
-  if (is_own_subject(subject, event)) headers.text(std::string{kKept} + "subject", subject);
+  if (is_custom_subject(subject, event)) headers.text(std::string{kPreservedAttributePrefix} + "subject", subject);
 }
 
 /// Sets event_source. Returns true if it came from `eventsource`, which holds the unescaped form of `source`.
-bool read_source(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+bool read_source(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
   const std::string source = attributes.required("source");
   const JsonMember* original = attributes.find("eventsource");
   const bool is_escaped = original != nullptr && uri_reference(original->text) == source;
-  event.event_source = fit_column("source", is_escaped ? text_of(*original) : source, headers);
+  event.event_source = truncate_to_column("source", is_escaped ? text_of(*original) : source, headers);
   return is_escaped;
 }
 
-void read_time(const Attributes& attributes, NewEvent& event, JsonLine& headers) {
+void read_time(const ParsedAttributes& attributes, NewEvent& event, JsonObjectWriter& headers) {
   std::optional<std::string> time = attributes.text("time");
   if (!time) return;
   std::replace(time->begin(), time->end(), ' ', 'T');  // RFC 3339, 5.6, lets a blank stand for it
@@ -205,30 +207,30 @@ void read_time(const Attributes& attributes, NewEvent& event, JsonLine& headers)
   if (!event.create_time.has_value()) refuse("time", "must be an RFC 3339 time, for example 2026-11-30T17:38:00Z");
   if (*event.create_time >= kFirstStorableTime) return;
   event.create_time.reset();  // no column holds it, and a Go program's unset time is in the year 1
-  headers.text(std::string{kKept} + "time", *time);
+  headers.text(std::string{kPreservedAttributePrefix} + "time", *time);
 }
 
-void read_receipt(const Attributes& attributes, NewEvent& event) {
+void read_origin_attributes(const ParsedAttributes& attributes, NewEvent& event) {
   const std::string origin = attributes.text("waybillorigin").value_or("");
-  const std::string first_no = fitted(attributes.text("waybillid").value_or(""));
+  const std::string original_event_no = fitted(attributes.text("waybillid").value_or(""));
   if (!origin.empty() && !is_origin(origin)) refuse("waybillorigin", "must be 1 to 64 letters, digits and -._:/@");
-  if (!origin.empty() || !first_no.empty()) event.remark = remark_of({origin, first_no});
+  if (!origin.empty() || !original_event_no.empty()) event.remark = received_from_remark({origin, original_event_no});
 }
 
-bool has_binary_type(const Attributes& attributes) {
+bool has_binary_type(const ParsedAttributes& attributes) {
   const std::optional<std::string> type = attributes.text("datacontenttype");
   return type && !is_json_type(*type);
 }
 
 /// Data that is to be JSON stays as it is when it has a fault, which find_violation() then names.
-std::string payload_of_data(const Attributes& attributes, std::string_view data) {
+std::string payload_of_data(const ParsedAttributes& attributes, std::string_view data) {
   const std::string type = attributes.text("datacontenttype").value_or("");
   if (has_binary_type(attributes)) return binary_payload(type, data);
   if (data.empty()) return "null";
   return looks_like_binary_payload(data) ? payload_of(type, data) : std::string{data};
 }
 
-std::string read_data(const Attributes& attributes) {
+std::string read_data(const ParsedAttributes& attributes) {
   const JsonMember* data = attributes.find("data");
   const std::optional<std::string> base64 = attributes.text("data_base64");
   if (!base64 && data == nullptr) return payload_of_data(attributes, "");
@@ -241,11 +243,11 @@ std::string read_data(const Attributes& attributes) {
 }
 
 /// Adds to `headers` each attribute that is not stored in a column.
-void read_extensions(const Attributes& attributes, bool original_source, JsonLine& headers) {
+void read_extensions(const ParsedAttributes& attributes, bool original_source, JsonObjectWriter& headers) {
   for (const JsonMember& member : attributes.members()) {
     const std::string& name = member.key;
-    if (member.kind == JsonKind::null || has_column(name) || name == "data_base64") continue;
-    if (name == "datacontenttype" && (member.text == kJsonType || !is_json_type(member.text))) continue;
+    if (member.kind == JsonKind::null || is_stored_in_column(name) || name == "data_base64") continue;
+    if (name == "datacontenttype" && (member.text == kJsonContentType || !is_json_type(member.text))) continue;
     if (name == "eventsource" && original_source) continue;
     if (name == "waybillheaders" || name == "waybillorigin" || name == "waybillid" || name == "waybillno") continue;
     if (member.kind != JsonKind::string && member.kind != JsonKind::integer && member.kind != JsonKind::boolean)
@@ -257,7 +259,8 @@ void read_extensions(const Attributes& attributes, bool original_source, JsonLin
 /// Restores the headers from `written`, the attribute `waybillheaders`, and then applies the attributes that were added
 /// or changed on the way.
 void restore_headers(const std::string& written, NewEvent& event) {
-  if (written.size() > kMostAttributes) check_attribute_count(json_fields(written, kMostAttributes + 1).size());
+  if (written.size() > kMaxAttributesPerEvent)
+    check_attribute_count(json_fields(written, kMaxAttributesPerEvent + 1).size());
   auto headers = stored_members(written);
   if (!headers) refuse("waybillheaders", "must hold a JSON object");
   const std::string arrived = event.event_headers.value_or("{}");
@@ -278,16 +281,16 @@ void restore_headers(const std::string& written, NewEvent& event) {
 }
 
 /// Makes an event from the attributes. The caller sets its payload.
-NewEvent read_event(const Attributes& attributes) {
+NewEvent read_event(const ParsedAttributes& attributes) {
   if (attributes.required("specversion") != "1.0") refuse("specversion", "only 1.0 is known");
   NewEvent event;
-  JsonLine headers{JsonLine::OnBadUtf8::strict, 0};
-  event.event_no = fit_column("id", attributes.required("id"), headers);
-  event.event_type = fit_column("type", attributes.required("type"), headers);
+  JsonObjectWriter headers{JsonObjectWriter::OnBadUtf8::strict, 0};
+  event.event_no = truncate_to_column("id", attributes.required("id"), headers);
+  event.event_type = truncate_to_column("type", attributes.required("type"), headers);
   const bool original_source = read_source(attributes, event, headers);
   read_aggregate(attributes, event, headers);
   read_time(attributes, event, headers);
-  read_receipt(attributes, event);
+  read_origin_attributes(attributes, event);
   if (const JsonMember* version = attributes.find("eventversion")) event.event_version = int_of(*version);
   event.topic = attributes.text("topic");
   event.routing_key = attributes.text("routingkey");
@@ -301,11 +304,12 @@ NewEvent read_event(const Attributes& attributes) {
 
 /// The attributes and what `put_more` adds, as one line.
 template <class PutMore>
-std::string write_checked(const Event& event, std::size_t more_bytes, const ExtraAttributes* taken, PutMore put_more) {
+std::string validate_and_write_json(const Event& event, std::size_t more_bytes, const ExtraAttributes* taken,
+                                    PutMore put_more) {
   require_attributes(event);
   try {
-    JsonLine line{JsonLine::OnBadUtf8::strict, 700 + more_bytes};
-    put_attributes(line, event, taken);
+    JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, 700 + more_bytes};
+    write_attributes(line, event, taken);
     put_more(line);
     return std::move(line).finish();
   } catch (const nlohmann::json::type_error&) {
@@ -314,7 +318,7 @@ std::string write_checked(const Event& event, std::size_t more_bytes, const Extr
 }
 
 /// Returns whether the text matches `shape`, in which each x stands for a lower-case hexadecimal digit.
-bool has_shape(std::string_view text, std::string_view shape) {
+bool matches_hex_template(std::string_view text, std::string_view shape) {
   return std::equal(text.begin(), text.end(), shape.begin(), shape.end(), [](char c, char wanted) {
     return wanted == 'x' ? (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') : c == wanted;
   });
@@ -325,13 +329,13 @@ bool has_shape(std::string_view text, std::string_view shape) {
 // Many keep a whole traceparent as the trace's id; others the id alone, which gets the event as its parent span.
 std::string traceparent_of(const Event& event) {
   const std::string id = event.trace_id.value_or("");
-  if (has_shape(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;
-  if (!has_shape(id, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx")) return {};
+  if (matches_hex_template(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;
+  if (!matches_hex_template(id, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx")) return {};
   return "00-" + id + "-" + detail::hex_digits(static_cast<std::uint64_t>(event.id)) + "-01";
 }
 
 std::string to_cloudevent(const Event& event) {
-  return write_checked(event, event.event_payload.size(), nullptr, [&](JsonLine& line) {
+  return validate_and_write_json(event, event.event_payload.size(), nullptr, [&](JsonObjectWriter& line) {
     if (const auto body = binary_body(event.event_payload))
       line.text("data_base64", base64_encode(body->bytes));
     else
@@ -340,7 +344,7 @@ std::string to_cloudevent(const Event& event) {
 }
 
 std::string to_cloudevent_attributes(const Event& event, const ExtraAttributes& extra) {
-  return write_checked(event, 200, &extra, [&](JsonLine& line) {
+  return validate_and_write_json(event, 200, &extra, [&](JsonObjectWriter& line) {
     for (const auto& [name, value] : extra) {
       if (const auto* number = std::get_if<std::int64_t>(&value))
         line.number(name, *number);
@@ -354,27 +358,27 @@ std::vector<Attribute> cloudevent_attributes(const Event& event) {
   require_attributes(event);
   if (const std::string column = column_with_bad_utf8(event); column != "event") throw_bad_utf8(event, column);
   AttributeList list;
-  put_attributes(list, event);
+  write_attributes(list, event);
   return std::move(list).finish();
 }
 
 NewEvent parse_cloudevent(std::string_view line) {
-  const Attributes attributes{line};
+  const ParsedAttributes attributes{line};
   NewEvent event = read_event(attributes);
   event.event_payload = read_data(attributes);
   return event;
 }
 
 NewEvent parse_cloudevent(std::span<const Attribute> attributes, std::string_view data) {
-  JsonLine line{JsonLine::OnBadUtf8::strict, 700};
+  JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, 700};
   for (const auto& [name, value] : attributes) {
-    check_name(name);
+    require_valid_attribute_name(name);
     if (!utf8_length(value).has_value()) refuse(name, "is not valid UTF-8");
     const auto version = name == "eventversion" ? detail::parse_number<std::int32_t>(value) : std::nullopt;
     version ? line.number(name, *version) : line.text(name, value);
   }
   const std::string text = std::move(line).finish();
-  const Attributes all{text};
+  const ParsedAttributes all{text};
   NewEvent event = read_event(all);
   event.event_payload = payload_of_data(all, data);
   return event;

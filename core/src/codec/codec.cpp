@@ -40,21 +40,21 @@ std::string headers_of(const JsonMember& member) {
   return std::string{member.raw};
 }
 
-void check_zero(const JsonMember& member) {
+void reject_non_zero(const JsonMember& member) {
   if (member.kind != JsonKind::integer || member.raw != "0")
     refuse(member.key, "belongs to delivery; leave it out (only 0 is accepted)");
 }
 
-void check_null(const JsonMember& member) {
+void reject_non_null(const JsonMember& member) {
   refuse(member.key, "belongs to delivery; leave it out (only null is accepted)");
 }
 
 /// The store gives id and update_time; the keys are known so that a listed event can be put again.
-void check_id(const JsonMember& member) {
+void require_numeric_id(const JsonMember& member) {
   if (!is_digits(id_of(member))) refuse(member.key, "must be a whole number, or left out: the store gives it");
 }
 
-using Holds = EventColumn::Kind;
+using ColumnKind = EventColumn::Kind;
 
 struct Column : EventColumn {
   void (*read)(const JsonMember&, NewEvent&);
@@ -62,36 +62,36 @@ struct Column : EventColumn {
 
 /// The columns of the table, in its order.
 constexpr std::array<Column, 27> kColumns{{
-    {{"id", Holds::id, false}, [](auto& m, auto&) { check_id(m); }},
-    {{"event_no", Holds::id, true}, [](auto& m, auto& e) { e.event_no = id_of(m); }},
-    {{"aggregate_type", Holds::text, true}, [](auto& m, auto& e) { e.aggregate_type = text_of(m); }},
-    {{"aggregate_id", Holds::id, true}, [](auto& m, auto& e) { e.aggregate_id = id_of(m); }},
-    {{"event_type", Holds::text, true}, [](auto& m, auto& e) { e.event_type = text_of(m); }},
-    {{"event_version", Holds::number, false}, [](auto& m, auto& e) { e.event_version = int_of(m); }},
-    {{"event_source", Holds::text, false}, [](auto& m, auto& e) { e.event_source = text_of(m); }},
-    {{"publish_channel", Holds::text, false}, [](auto& m, auto& e) { e.publish_channel = text_of(m); }},
-    {{"topic", Holds::text, false}, [](auto& m, auto& e) { e.topic = text_of(m); }},
-    {{"routing_key", Holds::text, false}, [](auto& m, auto& e) { e.routing_key = text_of(m); }},
-    {{"event_payload", Holds::json, true}, [](auto& m, auto& e) { e.event_payload = m.raw; }},
-    {{"event_headers", Holds::json, false}, [](auto& m, auto& e) { e.event_headers = headers_of(m); }},
-    {{"publish_status", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
-    {{"retry_count", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
-    {{"max_retry_count", Holds::number, false}, [](auto& m, auto& e) { e.max_retry_count = int_of(m); }},
-    {{"next_retry_time", Holds::time, false}, [](auto& m, auto& e) { e.next_retry_time = time_of(m); }},
-    {{"locked_by", Holds::text, false}, [](auto& m, auto&) { check_null(m); }},
-    {{"lock_until", Holds::time, false}, [](auto& m, auto&) { check_null(m); }},
-    {{"last_publish_time", Holds::time, false}, [](auto& m, auto&) { check_null(m); }},
-    {{"published_time", Holds::time, false}, [](auto& m, auto&) { check_null(m); }},
-    {{"fail_reason", Holds::text, false}, [](auto& m, auto&) { check_null(m); }},
-    {{"trace_id", Holds::id, false}, [](auto& m, auto& e) { e.trace_id = id_of(m); }},
-    {{"remark", Holds::text, false}, [](auto& m, auto& e) { e.remark = text_of(m); }},
-    {{"version", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
-    {{"deleted", Holds::number, false}, [](auto& m, auto&) { check_zero(m); }},
-    {{"create_time", Holds::time, false}, [](auto& m, auto& e) { e.create_time = time_of(m); }},
-    {{"update_time", Holds::time, false}, [](auto& m, auto&) { (void)time_of(m); }},
+    {{"id", ColumnKind::id, false}, [](auto& m, auto&) { require_numeric_id(m); }},
+    {{"event_no", ColumnKind::id, true}, [](auto& m, auto& e) { e.event_no = id_of(m); }},
+    {{"aggregate_type", ColumnKind::text, true}, [](auto& m, auto& e) { e.aggregate_type = text_of(m); }},
+    {{"aggregate_id", ColumnKind::id, true}, [](auto& m, auto& e) { e.aggregate_id = id_of(m); }},
+    {{"event_type", ColumnKind::text, true}, [](auto& m, auto& e) { e.event_type = text_of(m); }},
+    {{"event_version", ColumnKind::number, false}, [](auto& m, auto& e) { e.event_version = int_of(m); }},
+    {{"event_source", ColumnKind::text, false}, [](auto& m, auto& e) { e.event_source = text_of(m); }},
+    {{"publish_channel", ColumnKind::text, false}, [](auto& m, auto& e) { e.publish_channel = text_of(m); }},
+    {{"topic", ColumnKind::text, false}, [](auto& m, auto& e) { e.topic = text_of(m); }},
+    {{"routing_key", ColumnKind::text, false}, [](auto& m, auto& e) { e.routing_key = text_of(m); }},
+    {{"event_payload", ColumnKind::json, true}, [](auto& m, auto& e) { e.event_payload = m.raw; }},
+    {{"event_headers", ColumnKind::json, false}, [](auto& m, auto& e) { e.event_headers = headers_of(m); }},
+    {{"publish_status", ColumnKind::number, false}, [](auto& m, auto&) { reject_non_zero(m); }},
+    {{"retry_count", ColumnKind::number, false}, [](auto& m, auto&) { reject_non_zero(m); }},
+    {{"max_retry_count", ColumnKind::number, false}, [](auto& m, auto& e) { e.max_retry_count = int_of(m); }},
+    {{"next_retry_time", ColumnKind::time, false}, [](auto& m, auto& e) { e.next_retry_time = time_of(m); }},
+    {{"locked_by", ColumnKind::text, false}, [](auto& m, auto&) { reject_non_null(m); }},
+    {{"lock_until", ColumnKind::time, false}, [](auto& m, auto&) { reject_non_null(m); }},
+    {{"last_publish_time", ColumnKind::time, false}, [](auto& m, auto&) { reject_non_null(m); }},
+    {{"published_time", ColumnKind::time, false}, [](auto& m, auto&) { reject_non_null(m); }},
+    {{"fail_reason", ColumnKind::text, false}, [](auto& m, auto&) { reject_non_null(m); }},
+    {{"trace_id", ColumnKind::id, false}, [](auto& m, auto& e) { e.trace_id = id_of(m); }},
+    {{"remark", ColumnKind::text, false}, [](auto& m, auto& e) { e.remark = text_of(m); }},
+    {{"version", ColumnKind::number, false}, [](auto& m, auto&) { reject_non_zero(m); }},
+    {{"deleted", ColumnKind::number, false}, [](auto& m, auto&) { reject_non_zero(m); }},
+    {{"create_time", ColumnKind::time, false}, [](auto& m, auto& e) { e.create_time = time_of(m); }},
+    {{"update_time", ColumnKind::time, false}, [](auto& m, auto&) { (void)time_of(m); }},
 }};
 
-[[noreturn]] void unknown_key(const std::string& key) {
+[[noreturn]] void throw_unknown_key(const std::string& key) {
   std::vector<std::string> names;
   for (const Column& column : kColumns) names.emplace_back(column.name);
   const std::string near = nearest_name(key, names);
@@ -102,37 +102,38 @@ constexpr std::array<Column, 27> kColumns{{
 }
 
 /// `show` and `list` add these to an event, whose line must still be good for `put`.
-constexpr std::array<std::string_view, 5> kRemarksOfViews{"reasons", "deliveries", "dead_for", "recorded_delivery",
-                                                          "cancelled_too_late"};
+constexpr std::array<std::string_view, 5> kIgnoredDisplayKeys{"reasons", "deliveries", "dead_for", "recorded_delivery",
+                                                              "cancelled_too_late"};
 
-std::size_t column_of(const std::string& key) {
+std::size_t column_index_of(const std::string& key) {
   for (std::size_t column = 0; column < kColumns.size(); ++column)
     if (kColumns[column].name == key) return column;
-  unknown_key(key);
+  throw_unknown_key(key);
 }
 
 /// Null means "not set", but a payload may well be null.
-bool is_given(const JsonMember& member) { return member.kind != JsonKind::null || member.key == "event_payload"; }
+bool is_member_set(const JsonMember& member) { return member.kind != JsonKind::null || member.key == "event_payload"; }
 
 std::string time_text(const std::optional<Timestamp>& time) {
   return time.has_value() ? "\"" + format_time(*time) + "\"" : "null";
 }
 
 /// A foreign writer's column may hold anything; what is not JSON is shown as a string.
-void json_or_text(JsonLine& line, std::string_view key, const std::string& value) {
+void write_as_json_or_string(JsonObjectWriter& line, std::string_view key, const std::string& value) {
   json_fault(value) ? line.text(key, value) : line.json(key, value);
 }
 
 /// Of one key more than there are columns, one is unknown or repeated.
-constexpr std::size_t kMostKeysOfEvent = kColumns.size() + kRemarksOfViews.size() + 1;
+constexpr std::size_t kMaxKeysPerEvent = kColumns.size() + kIgnoredDisplayKeys.size() + 1;
 
 NewEvent event_of_members(const std::vector<JsonMember>& members) {
   NewEvent event;
   std::bitset<kColumns.size()> given;
   for (const JsonMember& member : members) {
-    if (std::find(kRemarksOfViews.begin(), kRemarksOfViews.end(), member.key) != kRemarksOfViews.end()) continue;
-    const std::size_t column = column_of(member.key);
-    if (!is_given(member)) continue;
+    if (std::find(kIgnoredDisplayKeys.begin(), kIgnoredDisplayKeys.end(), member.key) != kIgnoredDisplayKeys.end())
+      continue;
+    const std::size_t column = column_index_of(member.key);
+    if (!is_member_set(member)) continue;
     kColumns[column].read(member, event);
     given.set(column);
   }
@@ -148,12 +149,13 @@ std::span<const EventColumn> event_columns() {
   return kAll;
 }
 
-NewEvent parse_event(std::string_view line) { return event_of_members(read_members(line, kMostKeysOfEvent)); }
+NewEvent parse_event(std::string_view line) { return event_of_members(parse_members_strictly(line, kMaxKeysPerEvent)); }
 
-detail::CheckedEvent::CheckedEvent(CheckedJson line) : event_(event_of_members(read_members(line, kMostKeysOfEvent))) {}
+detail::CheckedEvent::CheckedEvent(CheckedJson line)
+    : event_(event_of_members(parse_members_strictly(line, kMaxKeysPerEvent))) {}
 
 std::string to_json(const Event& event, bool with_payload) {
-  JsonLine line{JsonLine::OnBadUtf8::replace, 900 + event.event_payload.size()};
+  JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::replace, 900 + event.event_payload.size()};
   line.text("id", std::to_string(static_cast<std::uint64_t>(event.id)));
   line.text("event_no", event.event_no);
   line.text("aggregate_type", event.aggregate_type);
@@ -164,9 +166,9 @@ std::string to_json(const Event& event, bool with_payload) {
   line.text("publish_channel", event.publish_channel);
   line.text_or_null("topic", event.topic);
   line.text_or_null("routing_key", event.routing_key);
-  if (with_payload) json_or_text(line, "event_payload", event.event_payload);
+  if (with_payload) write_as_json_or_string(line, "event_payload", event.event_payload);
   if (event.event_headers.has_value())
-    json_or_text(line, "event_headers", *event.event_headers);
+    write_as_json_or_string(line, "event_headers", *event.event_headers);
   else
     line.raw("event_headers", "null");
   line.number("publish_status", static_cast<int>(event.publish_status));

@@ -20,11 +20,11 @@ namespace waybill {
 namespace {
 
 constexpr std::size_t kColumnWidth = 64;
-constexpr std::string_view kReceiptOrigin = "waybill:origin=";
-constexpr std::string_view kReceiptNumber = " id=";
+constexpr std::string_view kRemarkOriginPrefix = "waybill:origin=";
+constexpr std::string_view kRemarkEventNoPrefix = " id=";
 
 /// Returns the length of the prefix in which RFC 3986 allows no colon, which is 0 if the text has a scheme.
-std::size_t colon_free_prefix(std::string_view text) {
+std::size_t colon_free_prefix_length(std::string_view text) {
   const std::size_t end = std::min(text.find_first_of("/?#"), text.size());
   const std::string_view scheme = text.substr(0, text.find(':'));
   const bool is_scheme =
@@ -33,8 +33,8 @@ std::size_t colon_free_prefix(std::string_view text) {
   return is_scheme ? 0 : end;
 }
 
-bool is_own_content_type(std::string_view type) {
-  return type != kJsonType && is_json_type(type) && is_content_type(type);
+bool is_custom_json_content_type(std::string_view type) {
+  return type != kJsonContentType && is_json_type(type) && is_content_type(type);
 }
 
 /// Returns the member for a header that stands for a core attribute, or else nullptr. Id, source and type count only if
@@ -43,20 +43,21 @@ std::optional<std::string>* core_attribute_for_header(const JsonMember& header, 
                                                       Envelope& envelope) {
   const std::string& text = header.text;
   if (header.kind != JsonKind::string || !utf8_length(text)) return nullptr;
-  if (header.key == "datacontenttype" && is_own_content_type(text)) return &envelope.datacontenttype;
-  if (!header.key.starts_with(kKept)) return nullptr;
-  const std::string_view name = std::string_view{header.key}.substr(kKept.size());
+  if (header.key == "datacontenttype" && is_custom_json_content_type(text)) return &envelope.datacontenttype;
+  if (!header.key.starts_with(kPreservedAttributePrefix)) return nullptr;
+  const std::string_view name = std::string_view{header.key}.substr(kPreservedAttributePrefix.size());
   const auto became = [&](const std::string& column) { return text != column && fitted(text) == column; };
   if (name == "id" && became(event.event_no)) return &envelope.id;
   if (name == "source" && became(event.event_source)) return &envelope.source;
   if (name == "type" && became(event.event_type)) return &envelope.type;
   if (name == "time" && parse_time(text).value_or(kFirstStorableTime) < kFirstStorableTime) return &envelope.time;
-  return name == "subject" && is_own_subject(text, event) ? &envelope.subject : nullptr;
+  return name == "subject" && is_custom_subject(text, event) ? &envelope.subject : nullptr;
 }
 
 bool may_be_extension(const JsonMember& header, const std::string& source) {
   const std::string& name = header.key;
-  if (name.empty() || has_column(name) || name == "datacontenttype" || name.starts_with("waybill")) return false;
+  if (name.empty() || is_stored_in_column(name) || name == "datacontenttype" || name.starts_with("waybill"))
+    return false;
   if (name == "eventsource" && (uri_reference(source) != source || uri_reference(header.text) == source)) return false;
   if (name == "traceparent" || name == "tracestate") return header.kind == JsonKind::string;
   return name == "dataschema" ? !header.text.empty() : header.kind != JsonKind::null;
@@ -81,7 +82,7 @@ std::string uri_reference(std::string_view text) {
   if (std::all_of(text.begin(), text.end(), [](char c) { return is_alnum(c) || c == '-'; })) return std::string(text);
   constexpr std::string_view kAllowed = "-._~/?:@!$&'()*+,;=";
   static constexpr PlainCharacters kUnreserved("");
-  const std::size_t no_colon = colon_free_prefix(text);
+  const std::size_t no_colon = colon_free_prefix_length(text);
   const bool has_ip_literal = text.find("//[") != std::string_view::npos;
   const std::size_t fragment = text.find('#');
   std::string uri;
@@ -98,41 +99,42 @@ std::string uri_reference(std::string_view text) {
   return uri;
 }
 
-bool is_own_subject(const std::string& subject, const EventContent& event) {
+bool is_custom_subject(const std::string& subject, const EventContent& event) {
   if (subject.empty()) return event.aggregate_type == event.event_source;
   return subject != event.aggregate_type + "/" + event.aggregate_id;
 }
 
-bool has_column(std::string_view attribute) {
+bool is_stored_in_column(std::string_view attribute) {
   constexpr std::array<std::string_view, 13> kTaken{
       "specversion",   "id",          "source",       "type",  "subject",    "time",   "data",
       "aggregatetype", "aggregateid", "eventversion", "topic", "routingkey", "traceid"};
   return std::find(kTaken.begin(), kTaken.end(), attribute) != kTaken.end();
 }
 
-std::string with_digest(std::string_view text, const std::string& whole) {
+std::string truncate_with_hash_of(std::string_view text, const std::string& whole) {
   constexpr std::size_t kDigits = 16;
   return utf8::clip(text, kColumnWidth - kDigits - 1) + '~' + detail::hex_digits(detail::fnv1a(whole));
 }
 
 std::string fitted(std::string text) {
-  if (text.size() > kColumnWidth && utf8_length(text) > kColumnWidth) return with_digest(text, text);
+  if (text.size() > kColumnWidth && utf8_length(text) > kColumnWidth) return truncate_with_hash_of(text, text);
   return text;
 }
 
-std::optional<Receipt> receipt_of(const EventContent& event) {
-  if (!event.remark || !event.remark->starts_with(kReceiptOrigin) || !utf8_length(*event.remark)) return std::nullopt;
-  const std::string_view text = std::string_view{*event.remark}.substr(kReceiptOrigin.size());
-  const std::size_t number = text.find(kReceiptNumber);
-  Receipt receipt{text.substr(0, number)};
-  if (number != std::string_view::npos) receipt.first_no = text.substr(number + kReceiptNumber.size());
+std::optional<ReceivedFrom> parse_received_from(const EventContent& event) {
+  if (!event.remark || !event.remark->starts_with(kRemarkOriginPrefix) || !utf8_length(*event.remark))
+    return std::nullopt;
+  const std::string_view text = std::string_view{*event.remark}.substr(kRemarkOriginPrefix.size());
+  const std::size_t number = text.find(kRemarkEventNoPrefix);
+  ReceivedFrom receipt{text.substr(0, number)};
+  if (number != std::string_view::npos) receipt.original_event_no = text.substr(number + kRemarkEventNoPrefix.size());
   return receipt.origin.empty() || is_origin(receipt.origin) ? std::optional{receipt} : std::nullopt;
 }
 
-std::string remark_of(const Receipt& receipt) {
-  std::string remark{kReceiptOrigin};
+std::string received_from_remark(const ReceivedFrom& receipt) {
+  std::string remark{kRemarkOriginPrefix};
   remark += receipt.origin;
-  if (!receipt.first_no.empty()) remark.append(kReceiptNumber).append(receipt.first_no);
+  if (!receipt.original_event_no.empty()) remark.append(kRemarkEventNoPrefix).append(receipt.original_event_no);
   return remark;
 }
 
@@ -154,7 +156,7 @@ Envelope envelope_of(const EventContent& event) {
     const bool is_renamed = name != header.key;
     header.key = std::move(name);
     const bool goes = may_be_extension(header, source) && (!is_renamed || names.insert(header.key).second);
-    if (!convert_to_cloudevents_type(header) || is_renamed || !goes) envelope.exact = false;
+    if (!convert_to_cloudevents_type(header) || is_renamed || !goes) envelope.is_lossless = false;
     if (goes) envelope.extensions.push_back(std::move(header));
   }
   return envelope;

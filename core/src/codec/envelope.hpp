@@ -14,11 +14,11 @@
 
 namespace waybill {
 
-inline constexpr std::string_view kJsonType = "application/json";
+inline constexpr std::string_view kJsonContentType = "application/json";
 /// MySQL's DATETIME holds no earlier time.
 inline constexpr Timestamp kFirstStorableTime = std::chrono::sys_days{std::chrono::year{1000} / 1 / 1};
 /// A header with this prefix keeps an attribute as it was received, where the columns would give another value.
-inline constexpr std::string_view kKept = "waybill:";
+inline constexpr std::string_view kPreservedAttributePrefix = "waybill:";
 
 /// Returns the text as a URI reference (RFC 3986), adding percent escapes only if it is not one already.
 [[nodiscard]] std::string uri_reference(std::string_view text);
@@ -27,21 +27,21 @@ inline constexpr std::string_view kKept = "waybill:";
 /// Throws InvalidEvent unless is_content_type() holds.
 void require_content_type(std::string_view type);
 /// Returns true if the subject does not follow from the aggregate. An empty one counts if the aggregate is the source.
-[[nodiscard]] bool is_own_subject(const std::string& subject, const EventContent& event);
+[[nodiscard]] bool is_custom_subject(const std::string& subject, const EventContent& event);
 /// Returns whether the attribute is stored in a column.
-[[nodiscard]] bool has_column(std::string_view attribute);
+[[nodiscard]] bool is_stored_in_column(std::string_view attribute);
 
 /// Returns the text's start, `~` and a hash of `whole`, in at most 64 characters. It is stored, so it must not change.
-[[nodiscard]] std::string with_digest(std::string_view text, const std::string& whole);
+[[nodiscard]] std::string truncate_with_hash_of(std::string_view text, const std::string& whole);
 
 /// The remark of a received event holds this receipt.
-struct Receipt {
-  std::string_view origin{};    ///< The text is empty if the origin is unknown.
-  std::string_view first_no{};  ///< The event's number at the origin, or empty if the event has kept that.
+struct ReceivedFrom {
+  std::string_view origin{};             ///< The text is empty if the origin is unknown.
+  std::string_view original_event_no{};  ///< The event's number at the origin, or empty if the event has kept that.
 };
 /// Returns views into the event's remark, or nullopt if that is not a receipt.
-[[nodiscard]] std::optional<Receipt> receipt_of(const EventContent& event);
-[[nodiscard]] std::string remark_of(const Receipt& receipt);
+[[nodiscard]] std::optional<ReceivedFrom> parse_received_from(const EventContent& event);
+[[nodiscard]] std::string received_from_remark(const ReceivedFrom& receipt);
 
 /// Presents an event's headers as CloudEvents attributes. The headers must outlive it.
 struct Envelope {
@@ -53,7 +53,7 @@ struct Envelope {
   std::optional<std::string> time;
   std::optional<std::string> datacontenttype;
   std::vector<JsonMember> extensions;  ///< They are strings, integers and booleans, each with its `text`.
-  bool exact{true};                    ///< An envelope is exact if the headers can be restored from its fields.
+  bool is_lossless{true};              ///< An envelope is exact if the headers can be restored from its fields.
 };
 [[nodiscard]] Envelope envelope_of(const EventContent& event);
 

@@ -12,7 +12,7 @@ namespace waybill {
 bool is_valid_json(std::string_view text) {
   // The parsers skip a byte-order mark, and one takes a NUL for the end of the text.
   if (text.substr(0, 3) == "\xEF\xBB\xBF" || text.find('\0') != std::string_view::npos) return false;
-  return parses_quickly(text) || (!json_fault(text, kMaxJsonDepth) && nlohmann::json::accept(text));
+  return is_accepted_by_simdjson(text) || (!json_fault(text, kMaxJsonDepth) && nlohmann::json::accept(text));
 }
 
 bool is_json_object(std::string_view text) { return detail::trim(text).starts_with('{') && is_valid_json(text); }

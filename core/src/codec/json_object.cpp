@@ -49,13 +49,15 @@ std::vector<JsonMember> split_object(std::string_view text, std::size_t most = S
 }
 
 /// Leaves the last member of each key, and returns a key that had several.
-std::optional<std::string> drop_repeated(std::vector<JsonMember>& members) {
-  constexpr std::size_t kFew = 32;  // an event has no more, and they are compared without allocating
+std::optional<std::string> drop_duplicate_keys(std::vector<JsonMember>& members) {
+  constexpr std::size_t kMaxMembersForLinearSearch =
+      32;  // an event has no more, and they are compared without allocating
   std::optional<std::string> repeated;
   std::set<std::string_view> later;
   for (auto member = members.rbegin(); member != members.rend(); ++member) {
     const auto same = [&](const JsonMember& other) { return other.key == member->key; };
-    if (members.size() > kFew ? later.insert(member->key).second : std::none_of(members.rbegin(), member, same))
+    if (members.size() > kMaxMembersForLinearSearch ? later.insert(member->key).second
+                                                    : std::none_of(members.rbegin(), member, same))
       continue;
     repeated = member->key;
     member->raw = {};
@@ -66,7 +68,7 @@ std::optional<std::string> drop_repeated(std::vector<JsonMember>& members) {
 
 std::vector<JsonMember> sorted_members(std::string_view object) {
   std::vector<JsonMember> members = split_object(object);
-  drop_repeated(members);
+  drop_duplicate_keys(members);
   std::sort(members.begin(), members.end(), [](const JsonMember& a, const JsonMember& b) { return a.key < b.key; });
   return members;
 }
@@ -93,7 +95,7 @@ bool same_value(std::string_view a, std::string_view b) {
 
 /// Returns the position of the quote that closes the string which opens at `at`, or the text's size. It uses find(),
 /// because most bytes of a text are inside strings, and find() tests many at a time.
-std::size_t closing_quote(std::string_view text, std::size_t at) {
+std::size_t find_closing_quote(std::string_view text, std::size_t at) {
   for (at = text.find('"', at + 1); at != std::string_view::npos; at = text.find('"', at + 1)) {
     const std::size_t backslashes = at - 1 - text.find_last_not_of('\\', at - 1);
     if (backslashes % 2 == 0) return at;
@@ -110,17 +112,17 @@ bool needs_no_escape(std::string_view text) {
 
 }  // namespace
 
-std::vector<JsonMember> read_members(std::string_view text, std::size_t most) {
-  if (const auto json = detail::CheckedJson::of(text)) return read_members(*json, most);
+std::vector<JsonMember> parse_members_strictly(std::string_view text, std::size_t most) {
+  if (const auto json = detail::CheckedJson::of(text)) return parse_members_strictly(*json, most);
   const auto fault = detail::trim(text).starts_with('[') ? std::nullopt : json_fault(text, kMaxJsonDepth + 1);
   throw InvalidEvent("", fault.value_or("not a JSON object"));
 }
 
-std::vector<JsonMember> read_members(detail::CheckedJson json, std::size_t most) {
+std::vector<JsonMember> parse_members_strictly(detail::CheckedJson json, std::size_t most) {
   const std::string_view value = detail::trim(json.text());
   if (!value.starts_with('{')) throw InvalidEvent("", "not a JSON object");
   std::vector<JsonMember> members = split_object(value, most);
-  if (const auto repeated = drop_repeated(members))
+  if (const auto repeated = drop_duplicate_keys(members))
     throw InvalidEvent(utf8::for_message(*repeated), "key '" + utf8::for_message(*repeated) + "' is given twice");
   return members;
 }
@@ -128,7 +130,7 @@ std::vector<JsonMember> read_members(detail::CheckedJson json, std::size_t most)
 std::optional<std::vector<JsonMember>> stored_members(std::string_view text) {
   if (!detail::trim(text).starts_with('{') || json_fault(text)) return std::nullopt;
   std::vector<JsonMember> members = split_object(text);
-  drop_repeated(members);
+  drop_duplicate_keys(members);
   return members;
 }
 
@@ -140,7 +142,7 @@ JsonFields json_fields(std::string_view text, std::size_t most) {
 }
 
 std::string object_of(const std::vector<JsonMember>& members) {
-  JsonLine object{JsonLine::OnBadUtf8::strict, 256};
+  JsonObjectWriter object{JsonObjectWriter::OnBadUtf8::strict, 256};
   for (const JsonMember& member : members) object.json(member.raw_key, member.raw);
   return std::move(object).finish();
 }
@@ -168,7 +170,7 @@ std::size_t end_of_element(std::string_view text, std::size_t at, char close) {
   for (; at < text.size(); ++at) {
     const char c = text[at];
     if (c == '"')
-      at = closing_quote(text, at);
+      at = find_closing_quote(text, at);
     else if (depth == 0 && (c == ',' || c == close))
       return at;
     else if (c == '[' || c == '{')
@@ -186,7 +188,7 @@ std::string on_one_line(std::string_view json) {
   return line;
 }
 
-char* JsonLine::add_member(std::string_view key, std::size_t value_size) {
+char* JsonObjectWriter::add_member(std::string_view key, std::size_t value_size) {
   constexpr std::string_view kBeforeKey = ",\"";
   constexpr std::string_view kBehindKey = "\":";
   const std::size_t begin = size_;
@@ -197,21 +199,21 @@ char* JsonLine::add_member(std::string_view key, std::size_t value_size) {
   return std::copy(kBehindKey.begin(), kBehindKey.end(), next);
 }
 
-void JsonLine::text(std::string_view key, std::string_view value) {
-  if (!needs_no_escape(value)) return raw(key, nlohmann::json(value).dump(-1, ' ', false, bad_utf8_));
+void JsonObjectWriter::text(std::string_view key, std::string_view value) {
+  if (!needs_no_escape(value)) return raw(key, nlohmann::json(value).dump(-1, ' ', false, on_invalid_utf8_));
   char* const quoted = add_member(key, value.size() + 2);
   *quoted = '"';
   *std::copy(value.begin(), value.end(), quoted + 1) = '"';
 }
 
-void JsonLine::json(std::string_view key, std::string_view json) {
+void JsonObjectWriter::json(std::string_view key, std::string_view json) {
   char* const begin = add_member(key, json.size());
   char* const end = std::copy(json.begin(), json.end(), begin);
   const auto is_layout = [](char c) { return c == '\n' || c == '\r' || c == '\t'; };
   if (detail::has_control_character(json)) std::replace_if(begin, end, is_layout, ' ');
 }
 
-std::string JsonLine::finish() && {
+std::string JsonObjectWriter::finish() && {
   line_.resize(std::max<std::size_t>(size_, 1) + 1);
   line_.front() = '{';
   line_.back() = '}';

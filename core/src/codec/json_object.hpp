@@ -34,8 +34,8 @@ struct JsonMember {
 /// The first `most` members of the object that `text` is; keys are unique, each value has kMaxJsonDepth levels at most.
 /// Keeping the text of a value is what makes 1.0, 1e2 and integers of any length come out as they went in.
 /// Throws InvalidEvent, whose message has no byte of the text but a repeated key.
-[[nodiscard]] std::vector<JsonMember> read_members(std::string_view text, std::size_t most);
-[[nodiscard]] std::vector<JsonMember> read_members(detail::CheckedJson json, std::size_t most);
+[[nodiscard]] std::vector<JsonMember> parse_members_strictly(std::string_view text, std::size_t most);
+[[nodiscard]] std::vector<JsonMember> parse_members_strictly(detail::CheckedJson json, std::size_t most);
 
 /// Splits an object that a table already holds, and so accepts more: any depth, and repeated keys, of which the last
 /// counts. Returns nullopt if the text is not a valid JSON object.
@@ -59,12 +59,12 @@ struct JsonMember {
 
 /// Writes one object on one line. `bad_utf8` says what becomes of text that is not UTF-8: strict throws
 /// nlohmann::json::type_error, replace writes U+FFFD.
-class JsonLine {
+class JsonObjectWriter {
  public:
   using OnBadUtf8 = nlohmann::json::error_handler_t;
 
-  explicit JsonLine(OnBadUtf8 bad_utf8, std::size_t expected_size)
-      : bad_utf8_(bad_utf8), line_(expected_size + 1, '\0') {}
+  explicit JsonObjectWriter(OnBadUtf8 bad_utf8, std::size_t expected_size)
+      : on_invalid_utf8_(bad_utf8), line_(expected_size + 1, '\0') {}
 
   /// Keys are written as they are given.
   void raw(std::string_view key, std::string_view json) { json.copy(add_member(key, json.size()), json.size()); }
@@ -88,7 +88,7 @@ class JsonLine {
   /// member, since appending its seven pieces one by one took most of the time of encoding an event.
   [[nodiscard]] char* add_member(std::string_view key, std::size_t value_size);
 
-  OnBadUtf8 bad_utf8_;
+  OnBadUtf8 on_invalid_utf8_;
   std::string line_;  ///< Its first `size_` bytes are written. finish() turns the first comma into the opening brace.
   std::size_t size_{0};
 };

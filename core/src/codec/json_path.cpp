@@ -13,10 +13,10 @@
 namespace waybill::detail {
 namespace {
 
-constexpr std::size_t kMostIndexDigits = 6;
+constexpr std::size_t kMaxArrayIndexDigits = 6;
 
 /// Removes the first step from `text`.
-std::optional<JsonStep> take_step(std::string_view& text) {
+std::optional<JsonStep> consume_path_step(std::string_view& text) {
   const bool is_index = text.starts_with('[');
   const bool is_quoted = text.starts_with(".\"");
   if (!is_index && !text.starts_with('.')) return std::nullopt;
@@ -26,13 +26,13 @@ std::optional<JsonStep> take_step(std::string_view& text) {
   if (is_enclosed && end == std::string_view::npos) return std::nullopt;
   const std::string_view name = text.substr(0, end);
   text.remove_prefix(name.size() + (is_enclosed ? 1 : 0));
-  const bool is_valid = is_index ? name.size() <= kMostIndexDigits && is_digits(name)
+  const bool is_valid = is_index ? name.size() <= kMaxArrayIndexDigits && is_digits(name)
                                  : name.find_first_of(is_quoted ? "*" : "* ]") == std::string_view::npos;
   return is_valid && !name.empty() ? std::optional(JsonStep{std::string(name), is_index}) : std::nullopt;
 }
 
 /// `json` is valid and has no blanks around it. Of two members with one name, the last counts.
-std::optional<std::string_view> step_into(std::string_view json, const JsonStep& step) {
+std::optional<std::string_view> child_json_at(std::string_view json, const JsonStep& step) {
   if (step.is_index) {
     if (!json.starts_with('[')) return std::nullopt;
     const std::vector<std::string_view> elements = split_array(json, SIZE_MAX);
@@ -54,7 +54,7 @@ std::optional<JsonPath> parse_json_path(std::string_view text) {
     return std::nullopt;
   JsonPath path;
   for (text.remove_prefix(1); !text.empty();) {
-    std::optional<JsonStep> step = take_step(text);
+    std::optional<JsonStep> step = consume_path_step(text);
     if (!step || step->name.find('"') != std::string::npos) return std::nullopt;
     path.push_back(std::move(*step));
   }
@@ -79,7 +79,7 @@ std::optional<std::string_view> json_at(std::string_view json, const JsonPath& p
   if (json_fault(json)) return std::nullopt;
   std::optional<std::string_view> value = trim(json);
   for (const JsonStep& step : path)
-    if (value) value = step_into(*value, step);
+    if (value) value = child_json_at(*value, step);
   return value;
 }
 

@@ -10,18 +10,19 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kLargest = 64U << 10;  // bytes; more would make its buffers grow for good
-constexpr std::size_t kDepth = 64;
+constexpr std::size_t kMaxSimdjsonTextBytes = 64U << 10;  // bytes; more would make its buffers grow for good
+constexpr std::size_t kMaxSimdjsonDepth = 64;
 
-struct QuickParser : simdjson::dom::parser {};
+struct PerThreadSimdjsonParser : simdjson::dom::parser {};
 
 }  // namespace
 
-bool parses_quickly(std::string_view text) {
-  if (text.empty() || text.size() > kLargest) return false;  // it copies from where there may be nothing
-  auto* parser = detail::per_thread<QuickParser>();
+bool is_accepted_by_simdjson(std::string_view text) {
+  if (text.empty() || text.size() > kMaxSimdjsonTextBytes) return false;  // it copies from where there may be nothing
+  auto* parser = detail::per_thread<PerThreadSimdjsonParser>();
   if (parser == nullptr) return false;
-  if (parser->max_depth() != kDepth && parser->allocate(4096, kDepth) != simdjson::SUCCESS) return false;
+  if (parser->max_depth() != kMaxSimdjsonDepth && parser->allocate(4096, kMaxSimdjsonDepth) != simdjson::SUCCESS)
+    return false;
   return parser->parse(text.data(), text.size(), true).error() == simdjson::SUCCESS;
 }
 

@@ -14,20 +14,20 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kEndOfRamp = 1024;  // from here on a batch is not shortened any more
-constexpr Duration kLongestAskedPause = std::chrono::hours{24};
+constexpr std::size_t kRampUpEndBatchSize = 1024;  // from here on a batch is not shortened any more
+constexpr Duration kMaxHonouredRetryAfter = std::chrono::hours{24};
 /// A proportional pause is the length of the trouble so far, divided by this.
-constexpr int kTroubleToPauseRatio = 5;
+constexpr int kFailingTimeToPauseRatio = 5;
 /// A round has several probes, so that a few bad events can't keep a destination shut. It ends before they are due
 /// again.
-constexpr std::size_t kProbesOfRound = 5;
-constexpr Duration kLongestRound = std::chrono::milliseconds{400};
+constexpr std::size_t kProbeEventsPerRound = 5;
+constexpr Duration kMaxProbeRoundDuration = std::chrono::milliseconds{400};
 /// After this many failures in a row, Probing::trickles throttles the destination to three events a second. A receiver
 /// that fails half of its requests at random produces such a streak only once in 65,000 tries.
-constexpr std::size_t kFailuresBeforeTrickle = 16;
-constexpr Duration kTrickleStep = std::chrono::milliseconds{333};
-constexpr Duration kTrickleAhead = 5 * kTrickleStep;
-constexpr Duration kOverdue = std::chrono::seconds{2};
+constexpr std::size_t kFailuresBeforeThrottling = 16;
+constexpr Duration kThrottledSendInterval = std::chrono::milliseconds{333};
+constexpr Duration kMaxThrottleCredit = 5 * kThrottledSendInterval;
+constexpr Duration kBreakerProbeOverdueAfter = std::chrono::seconds{2};
 
 }  // namespace
 
@@ -56,7 +56,7 @@ void Breaker::succeeded() noexcept {
     ramp_ = 2;
     next_round_ = {};
   } else if (ramp_ != kAll) {
-    ramp_ = ramp_ * 2 < kEndOfRamp ? ramp_ * 2 : kAll;
+    ramp_ = ramp_ * 2 < kRampUpEndBatchSize ? ramp_ * 2 : kAll;
   }
   signal(DestinationSignal::answered);
   follow_run();
@@ -78,12 +78,12 @@ void Breaker::refused(Timestamp now, Duration retry_after, Probing probing, bool
   in_doubt_ = probing.in_proportion && in_doubt;
   if (in_proportion) pause = in_doubt_ ? options_.first_pause : proportional_pause(now);
   if (in_doubt_ && (now >= next_round_ || next_round_ - now > proportional_pause(now))) rest_from_probes(now);
-  pause_ = std::max(pause, std::min(retry_after, kLongestAskedPause));
+  pause_ = std::max(pause, std::min(retry_after, kMaxHonouredRetryAfter));
   open_until_ = now + pause_;
 }
 
 void Breaker::prolong(Timestamp now, Duration retry_after) noexcept {
-  retry_after = std::min(retry_after, kLongestAskedPause);
+  retry_after = std::min(retry_after, kMaxHonouredRetryAfter);
   if (retry_after <= Duration{0} || (state(now) == State::open && now + retry_after <= open_until_)) return;
   if (!is_down()) down_since_ = now;
   signal(DestinationSignal::unavailable);
@@ -136,7 +136,7 @@ void Breaker::follow_run() noexcept {
 }
 
 void Breaker::adopt(const FailureRun& run) noexcept {
-  if (run.is_failing && !(run_ && run_->is_failing)) failures_ = kFailuresBeforeTrickle;
+  if (run.is_failing && !(run_ && run_->is_failing)) failures_ = kFailuresBeforeThrottling;
   (run_ ? *run_ : run_.emplace(run)).merge(run);
   has_failed_retry_ = true;
   follow_run();
@@ -164,14 +164,14 @@ void Breaker::end_run(DestinationSignal cause) noexcept {
 }
 
 bool Breaker::lacks_probe(Timestamp now) const noexcept {
-  return run_ && !is_down() && now > std::max(next_round_, failed_at_) + kOverdue;
+  return run_ && !is_down() && now > std::max(next_round_, failed_at_) + kBreakerProbeOverdueAfter;
 }
 
 // Probes and the trickle
 
 Duration Breaker::proportional_pause(Timestamp now) const noexcept {
   const Timestamp since = is_down() ? down_since_ : run_.value_or(FailureRun{now, now}).joined;
-  return std::min(std::max((now - since) / kTroubleToPauseRatio, options_.first_pause), options_.max_pause);
+  return std::min(std::max((now - since) / kFailingTimeToPauseRatio, options_.first_pause), options_.max_pause);
 }
 
 void Breaker::rest_from_probes(Timestamp now) noexcept { next_round_ = now + proportional_pause(now); }
@@ -183,37 +183,39 @@ bool Breaker::holds_retries(Probing probing) const noexcept {
 }
 
 bool Breaker::is_trickling(Probing probing) const noexcept {
-  return probing.trickles && condition_ == DestinationCondition::failing && failures_ >= kFailuresBeforeTrickle;
+  return probing.trickles && condition_ == DestinationCondition::failing && failures_ >= kFailuresBeforeThrottling;
 }
 
 void Breaker::sending(bool is_retry, Timestamp now, Probing probing) noexcept {
-  if (is_trickling(probing)) trickled_until_ = std::clamp(trickled_until_, now - kTrickleAhead, now) + kTrickleStep;
+  if (is_trickling(probing))
+    trickled_until_ = std::clamp(trickled_until_, now - kMaxThrottleCredit, now) + kThrottledSendInterval;
   if (!is_retry || !holds_retries(probing)) return;
   if (!next_round(now, probing)) {
     round_began_ = now;
-    probes_left_ = kProbesOfRound;
+    probes_left_ = kProbeEventsPerRound;
     rest_from_probes(now);
   }
   if (probes_left_ > 0) --probes_left_;
 }
 
-void Breaker::not_sent() noexcept { trickled_until_ -= kTrickleStep; }
+void Breaker::not_sent() noexcept { trickled_until_ -= kThrottledSendInterval; }
 
 std::size_t Breaker::most_events(Timestamp now, Probing probing) const noexcept {
   if (!is_trickling(probing)) return allowance(now);
-  const Duration unused = is_ahead(trickled_until_, now) ? kTrickleStep : now - trickled_until_;
-  return std::min(ramp_, static_cast<std::size_t>(std::clamp(unused, Duration{0}, kTrickleAhead) / kTrickleStep));
+  const Duration unused = is_ahead(trickled_until_, now) ? kThrottledSendInterval : now - trickled_until_;
+  return std::min(
+      ramp_, static_cast<std::size_t>(std::clamp(unused, Duration{0}, kMaxThrottleCredit) / kThrottledSendInterval));
 }
 
 std::size_t Breaker::most_retries(Timestamp now, Probing probing) const noexcept {
   if (!holds_retries(probing)) return kAll;
-  if (!next_round(now, probing)) return kProbesOfRound;
-  return now - round_began_ < kLongestRound ? probes_left_ : 0;
+  if (!next_round(now, probing)) return kProbeEventsPerRound;
+  return now - round_began_ < kMaxProbeRoundDuration ? probes_left_ : 0;
 }
 
 std::optional<Timestamp> Breaker::next_event(Timestamp now, Probing probing) const noexcept {
   if (most_events(now, probing) > 0) return std::nullopt;
-  return is_down() ? open_until_ : trickled_until_ + kTrickleStep;
+  return is_down() ? open_until_ : trickled_until_ + kThrottledSendInterval;
 }
 
 // A clock that stepped back must not put the round off for longer than one pause.

@@ -2,7 +2,7 @@
 // programs that deliver by themselves. The relay uses DestinationFlow (relay/destination_flow.hpp) instead.
 //
 // Endpoints that give no answer at all (Outcome::maybe_all) may share a host that is down. Probing each on its own
-// schedule would flood that host, so they take turns, paced by the one breaker `turns_`.
+// schedule would flood that host, so they take turns, paced by the one breaker `host_breaker_`.
 
 #include "waybill/endpoint_breakers.hpp"
 
@@ -17,13 +17,13 @@ namespace {
 
 constexpr std::size_t kMaxPausedEndpointsShown = 20;
 /// When this many endpoints give no answer, the whole host is taken to be down.
-constexpr std::size_t kSilentEndpointsOfHostOutage = 16;
+constexpr std::size_t kMinEndpointsForHostOutage = 16;
 /// A probe keeps other workers from its endpoint for this long at most, in case it hangs.
-constexpr Duration kLongestOwnProbe = std::chrono::minutes{1};
+constexpr Duration kMaxExclusiveProbeTime = std::chrono::minutes{1};
 /// An endpoint is forgotten if it has had no event for this long, although it could have had one.
-constexpr Duration kForgottenAfter = std::chrono::minutes{10};
-/// Replaces kLongestOwnProbe for a step of the ramp, and for a probe that may hang through the event's own fault.
-constexpr Duration kLongestStep = std::chrono::seconds{1};
+constexpr Duration kIdleEndpointExpiry = std::chrono::minutes{10};
+/// Replaces kMaxExclusiveProbeTime for a step of the ramp, and for a probe that may hang through the event's own fault.
+constexpr Duration kMaxExclusiveRampStepTime = std::chrono::seconds{1};
 
 bool pauses_endpoint(const Outcome& outcome) {
   return outcome.endpoint.any() && (outcome.kind == Outcome::Kind::unavailable || outcome.maybe_all);
@@ -42,21 +42,21 @@ bool shows_endpoint_reachable(const Outcome& outcome) {
 }  // namespace
 
 std::shared_ptr<const EndpointLimits> EndpointBreakers::limits(std::size_t batch, Timestamp now) {
-  recoveries_ += std::erase_if(entries_, [&](const auto& one) {
+  limit_raise_count_ += std::erase_if(entries_, [&](const auto& one) {
     const Entry& entry = one.second;
     if (entry.breaker.run() && !entry.down_since) return false;  // Other relays may be probing it.
     return entry.breaker.state(now) != Breaker::State::open &&
-           std::chrono::abs(now - std::max(entry.heard, entry.breaker.probe_time())) > kForgottenAfter;
+           std::chrono::abs(now - std::max(entry.heard, entry.breaker.probe_time())) > kIdleEndpointExpiry;
   });
   if (entries_.empty()) return nullptr;
   // Every other probe of the host is left to endpoints that were never tried, since their events are not the oldest.
-  if (turns_.state(now) == Breaker::State::probing) {
-    if (std::exchange(newcomer_next_, false))
-      turns_.refused(now, Duration{0}, probing_, false);
+  if (host_breaker_.state(now) == Breaker::State::probing) {
+    if (std::exchange(probe_unpaused_endpoint_next_, false))
+      host_breaker_.refused(now, Duration{0}, probing_, false);
     else
       pass_turn(now);
   }
-  EndpointLimits listed{fields_, {}, std::max<std::size_t>(1, batch / 4), recoveries_};
+  EndpointLimits listed{fields_, {}, std::max<std::size_t>(1, batch / 4), limit_raise_count_};
   for (const auto& one : entries_)
     if (const std::size_t most = allowance(one, now); most != Breaker::kAll)
       listed.most.emplace_hint(listed.most.end(), one.first, most);
@@ -76,19 +76,22 @@ void EndpointBreakers::pass_turn(Timestamp now) {
   const auto waits = [&](const auto& one) {
     return one.second.maybe_all && one.second.breaker.state(now) == Breaker::State::probing;
   };
-  auto next = std::find_if(entries_.upper_bound(turn_), entries_.end(), waits);
+  auto next = std::find_if(entries_.upper_bound(host_probe_endpoint_), entries_.end(), waits);
   if (next == entries_.end()) next = std::find_if(entries_.begin(), entries_.end(), waits);
   if (next == entries_.end()) return;
-  turn_ = next->first;
-  turn_open_ = true;
-  turns_.refused(now, Duration{0}, probing_, false);
+  host_probe_endpoint_ = next->first;
+  is_host_probe_pending_ = true;
+  host_breaker_.refused(now, Duration{0}, probing_, false);
 }
 
 std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestamp now) const {
   const Entry& entry = one.second;
-  const Duration longest = entry.down_since && !entry.breaker.is_in_doubt() ? kLongestOwnProbe : kLongestStep;
+  const Duration longest =
+      entry.down_since && !entry.breaker.is_in_doubt() ? kMaxExclusiveProbeTime : kMaxExclusiveRampStepTime;
   if (entry.probed && std::chrono::abs(now - *entry.probed) < longest) return 0;
-  if (entry.maybe_all && turns_.state(now) != Breaker::State::closed && !(turn_open_ && one.first == turn_)) return 0;
+  if (entry.maybe_all && host_breaker_.state(now) != Breaker::State::closed &&
+      !(is_host_probe_pending_ && one.first == host_probe_endpoint_))
+    return 0;
   return entry.breaker.most_events(now, probing_);
 }
 
@@ -123,12 +126,12 @@ EndpointBreakers::News EndpointBreakers::report(std::span<const Event> events, s
   if (failure != outcomes.end() || !entries_.empty()) sort_out(events, outcomes, now, news);
   if (std::any_of(outcomes.begin(), outcomes.end(), shows_endpoint_reachable)) {
     news.answered = true;
-    nothing_since_.reset();
+    no_response_since_.reset();
   }
   if (news.answered) {
-    if (turns_.state(now) != Breaker::State::closed) ++recoveries_;
-    turns_.succeeded();
-    silent_ = 0;
+    if (host_breaker_.state(now) != Breaker::State::closed) ++limit_raise_count_;
+    host_breaker_.succeeded();
+    unresponsive_endpoint_count_ = 0;
     news.all_down = false;
   }
   return news;
@@ -153,13 +156,13 @@ void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const O
 void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, Timestamp now, News& news) {
   auto found = entries_.find(endpoint);
   const bool was_up = found == entries_.end() || !found->second.down_since;
-  if (was_up && !nothing_since_) nothing_since_ = now;
+  if (was_up && !no_response_since_) no_response_since_ = now;
   if (outcome.maybe_all) {
-    if (turns_.state(now) == Breaker::State::closed) turns_.refused(now, Duration{0}, probing_, false);
-    if (endpoint == turn_) turn_open_ = false;
-    if (was_up) ++silent_;
-    news.all_down = silent_ >= kSilentEndpointsOfHostOutage;
-    newcomer_next_ = news.all_down && !was_up;
+    if (host_breaker_.state(now) == Breaker::State::closed) host_breaker_.refused(now, Duration{0}, probing_, false);
+    if (endpoint == host_probe_endpoint_) is_host_probe_pending_ = false;
+    if (was_up) ++unresponsive_endpoint_count_;
+    news.all_down = unresponsive_endpoint_count_ >= kMinEndpointsForHostOutage;
+    probe_unpaused_endpoint_next_ = news.all_down && !was_up;
   } else {
     news.answered = true;
   }
@@ -188,7 +191,7 @@ void EndpointBreakers::resume(const Endpoint& endpoint, Timestamp now, News& new
   if (entry.down_since) news.back.push_back(endpoint.name(fields_));
   entry.breaker.succeeded();
   entry = Entry{.breaker = entry.breaker, .error = entry.error, .heard = now};
-  ++recoveries_;
+  ++limit_raise_count_;
   if (entry.breaker.allowance(now) == Breaker::kAll && !probing_.while_failing) entries_.erase(endpoint);
 }
 
@@ -202,9 +205,10 @@ void EndpointBreakers::count_failures(std::span<const Event> events, std::span<c
     if (outcomes[at].kind != Outcome::Kind::retry) continue;
     const FailureUnit unit = FailureUnit::of(events[at], outcomes[at]);
     Entry* const entry = unit.fields.any() ? entry_of(unit) : nullptr;
-    has_unplaced_failure_ = has_unplaced_failure_ || entry == nullptr;
+    has_failure_without_endpoint_ = has_failure_without_endpoint_ || entry == nullptr;
     if (entry == nullptr) continue;
-    if (failed_.size() < kSilentEndpointsOfHostOutage) failed_.insert(unit.endpoint);
+    if (recently_failed_endpoints_.size() < kMinEndpointsForHostOutage)
+      recently_failed_endpoints_.insert(unit.endpoint);
     const bool was_failing = is_failing(*entry);
     entry->breaker.failed(failure_of(events[at], outcomes[at], weights[at]), now);
     entry->error = outcomes[at].reason;
@@ -214,8 +218,8 @@ void EndpointBreakers::count_failures(std::span<const Event> events, std::span<c
   }
   for (std::size_t at = 0; at < count; ++at) {
     if (outcomes[at].kind != Outcome::Kind::delivered) continue;
-    failed_.clear();
-    has_unplaced_failure_ = false;
+    recently_failed_endpoints_.clear();
+    has_failure_without_endpoint_ = false;
     if (entries_.empty()) return;
     const auto found = entries_.find(Endpoint::of(fields_, events[at]));
     if (found == entries_.end()) continue;
@@ -223,14 +227,15 @@ void EndpointBreakers::count_failures(std::span<const Event> events, std::span<c
       const std::string name = found->first.name(fields_);
       if (std::erase_if(news.failing, [&](const auto& one) { return one.name == name; }) == 0)
         news.recovered.push_back(name);
-      ++recoveries_;
+      ++limit_raise_count_;
     }
     found->second.breaker.delivered(now, probing_);
   }
 }
 
 bool EndpointBreakers::explain_failures() const noexcept {
-  return !entries_.empty() && !has_unplaced_failure_ && failed_.size() < kSilentEndpointsOfHostOutage;
+  return !entries_.empty() && !has_failure_without_endpoint_ &&
+         recently_failed_endpoints_.size() < kMinEndpointsForHostOutage;
 }
 
 EndpointBreakers::Entry* EndpointBreakers::entry_of(const FailureUnit& unit) {
@@ -248,7 +253,7 @@ const Breaker* EndpointBreakers::breaker_of(const Event& event) const {
 void EndpointBreakers::change(const FailureUnit& unit, const std::function<void(Breaker&)>& change) {
   if (!entries_.empty() && unit.fields != fields_) return;
   if (Entry* const entry = entry_of(unit)) change(entry->breaker);
-  ++recoveries_;
+  ++limit_raise_count_;
 }
 
 void EndpointBreakers::for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const {
@@ -258,8 +263,8 @@ void EndpointBreakers::for_each_run(const std::function<void(const FailureUnit&,
 
 void EndpointBreakers::end_pauses(Timestamp now) noexcept {
   for (auto& [endpoint, entry] : entries_) entry.breaker.end_pause(now);
-  turns_.succeeded();
-  ++recoveries_;
+  host_breaker_.succeeded();
+  ++limit_raise_count_;
 }
 
 bool EndpointBreakers::remembers(const Event& event) const { return entries_.contains(Endpoint::of(fields_, event)); }
@@ -275,7 +280,7 @@ std::optional<Timestamp> EndpointBreakers::next_probe(Timestamp now) const {
     for (const auto& time : {breaker.next_event(now, probing_), breaker.next_round(now, probing_)})
       if (time) next = std::min(next.value_or(*time), *time);
   };
-  consider(turns_);
+  consider(host_breaker_);
   for (const auto& [endpoint, entry] : entries_) consider(entry.breaker);
   return next;
 }
@@ -303,8 +308,8 @@ void EndpointBreakers::describe(DestinationState& state) const {
     if (++state.endpoints_paused <= kMaxPausedEndpointsShown) state.endpoints.push_back(shown(one));
     next = std::min(next, one.second.breaker.probe_time());
   }
-  if (state.down_since || state.endpoints_paused == 0 || !nothing_since_) return;
-  state.down_since = nothing_since_;
+  if (state.down_since || state.endpoints_paused == 0 || !no_response_since_) return;
+  state.down_since = no_response_since_;
   state.next_try = next;
 }
 

@@ -14,10 +14,11 @@ namespace {
 /// Returns a Breaker whose condition and times mirror those of the flow control.
 Breaker as_breaker(const FlowControl& flow, const LockedGate& gate) {
   Breaker breaker(gate.settings().pauses);
-  if (const std::optional<Timestamp> delivered = flow.delivered_at()) breaker.delivered(gate.to_store(*delivered), {});
+  if (const std::optional<Timestamp> delivered = flow.delivered_at())
+    breaker.delivered(gate.to_store_time(*delivered), {});
   if (flow.run()) breaker.adopt(shifted(*flow.run(), -gate.settings().clock_offset));
   if (const std::optional<Timestamp> since = flow.down_since())
-    breaker.unavailable(gate.to_store(*since), flow.next_try(gate.settings()) - *since);
+    breaker.unavailable(gate.to_store_time(*since), flow.next_try(gate.settings()) - *since);
   return breaker;
 }
 
@@ -25,21 +26,21 @@ Breaker as_breaker(const FlowControl& flow, const LockedGate& gate) {
 
 Gate::Pass Gate::admit(std::size_t most, Timestamp now) {
   LockedGate gate(*this);
-  return gate.admit(most, {}, gate.follow_store(now));
+  return gate.admit(most, {}, gate.flow_time_from_store_time(now));
 }
 
 std::vector<std::size_t> Gate::screen(std::span<const Event> events, Timestamp now) {
   LockedGate gate(*this);
-  now = gate.follow_store(now);
+  now = gate.flow_time_from_store_time(now);
   std::vector<std::size_t> held;
   for (std::size_t at = 0; at < events.size(); ++at) {
     FlowControl* const own = gate.flow().find(events[at]);
-    if (own != nullptr && own->most_events(now) == 0) {
+    if (own != nullptr && own->claim_limit(now) == 0) {
       held.push_back(at);
       continue;
     }
     if (own != nullptr) own->begin(events[at], false, now, gate.settings());
-    if (!gate.whole().is_probed())
+    if (!gate.whole().is_probing())
       gate.whole().begin(events[at], false, now, gate.flow().settings_for_whole_destination(gate.settings()));
   }
   return held;
@@ -57,8 +58,8 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
 Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<const Outcome> outcomes,
                           std::span<const FailureWeight> weights, Timestamp now) {
   LockedGate gate(*this);
-  now = gate.follow_store(now);
-  const Try tried{{now, pass.number_ != 0 ? pass.number_ : gate.tick(now).number}};
+  now = gate.flow_time_from_store_time(now);
+  const DeliveryStart tried{{now, pass.number_ != 0 ? pass.number_ : gate.next_sequenced_time(now).number}};
   const Event unknown;
   for (const bool takes_deliveries : {true, false})
     for (std::size_t at = 0; at < outcomes.size(); ++at) {
@@ -66,17 +67,17 @@ Gate::Report Gate::report(Pass& pass, std::span<const Event> events, std::span<c
       if ((outcome.kind == Outcome::Kind::delivered) != takes_deliveries || is_withheld_by_gate(outcome)) continue;
       // Without its event, a failure belongs to no endpoint and to no run.
       if (at >= events.size()) outcome.endpoint = {};
-      gate.flow().record(at < events.size() ? events[at] : unknown, outcome, tried, 1, gate.tick(now), gate.settings(),
-                         at < events.size() ? weights[at] : FailureWeight::none);
+      gate.flow().record(at < events.size() ? events[at] : unknown, outcome, tried, 1, gate.next_sequenced_time(now),
+                         gate.settings(), at < events.size() ? weights[at] : FailureWeight::none);
     }
-  return gate.account(pass, outcomes, now);
+  return gate.account_outcomes(pass, outcomes, now);
 }
 
 Timestamp Gate::next_time_for(const Event& event, Timestamp now) {
-  const Timestamp settings_for_whole_destination = next_time(now);
+  const Timestamp for_whole_destination = next_time(now);
   const LockedGate gate(*this);
   const FlowControl* const own = gate.flow().find(event);
-  return own != nullptr ? std::max(settings_for_whole_destination, gate.to_store(own->pause_end()))
+  return own != nullptr ? std::max(for_whole_destination, gate.to_store_time(own->pause_end()))
                         : settings_for_whole_destination;
 }
 

@@ -41,22 +41,22 @@ bool does_write_once_relay_hold_lease(IEventRepository& store) try {
 
 }  // namespace
 
-CancelWatch::Taken CancelWatch::taken_deliveries() const {
+LateCancelDetector::SubscriptionByEventId LateCancelDetector::taken_deliveries() const {
   if constexpr (kWithSubscriptions)
     if (has_readable_subscriptions(store_)) return subscribed::taken_deliveries(store_, subscription_);
   return {};
 }
 
-void CancelWatch::add_leased_delivery(std::int64_t id, bool is_counted) {
+void LateCancelDetector::add_leased_delivery(std::int64_t id, bool is_counted_as_cancelled) {
   EventFilter filter;
   filter.ids = {id};
   for (const Event& event : store_.query(filter, {.limit = 1, .after_id = {}, .payloads = false}))
     late_cancels_[id] = {event.event_no,
                          "a relay has taken it for " + leased_deliveries_.at(id) + ", so it may arrive there",
-                         is_counted};
+                         is_counted_as_cancelled};
 }
 
-std::vector<std::int64_t> CancelWatch::before(std::vector<std::int64_t>& ids) {
+std::vector<std::int64_t> LateCancelDetector::check_before_cancel(std::vector<std::int64_t>& ids) {
   leased_deliveries_ = taken_deliveries();
   had_write_once_lease_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
   if (subscription_.empty()) return {};
@@ -69,7 +69,7 @@ std::vector<std::int64_t> CancelWatch::before(std::vector<std::int64_t>& ids) {
 }
 
 // A relay may have taken an event just before the change, or let go of it just after, so both checks count.
-void CancelWatch::after(std::span<const std::int64_t> ids) {
+void LateCancelDetector::check_after_cancel(std::span<const std::int64_t> ids) {
   leased_deliveries_.merge(taken_deliveries());
   if (!subscription_.empty()) {
     for (const std::int64_t id : ids)
@@ -79,7 +79,7 @@ void CancelWatch::after(std::span<const std::int64_t> ids) {
   const bool is_leased = had_write_once_lease_ || does_write_once_relay_hold_lease(store_);
   if (!is_leased && leased_deliveries_.empty()) return;
   std::vector<Event> taken;
-  for (Event& event : write_once::cancelled_among(store_, ids)) {
+  for (Event& event : write_once::read_cancelled_events(store_, ids)) {
     if (event.retry_count != 0) continue;  // Its route has claimed it, and subscriptions go on whatever that does.
     if (is_leased && !event.next_retry_time) {
       ids_possibly_read_by_relay_.push_back(event.id);
@@ -94,24 +94,24 @@ void CancelWatch::after(std::span<const std::int64_t> ids) {
 
 // A busy relay notices a cancel only when it updates the rows of its delivery records, so this does that update for it.
 // It tries several times, because rows that the relay is updating itself are locked for a moment.
-void CancelWatch::wait_for_relays() const {
+void LateCancelDetector::wait_for_relays() const {
   constexpr int kMostTries = 5;
   std::this_thread::sleep_for(cancelled_at_ + write_once::kCancelNoticedWithin - steady_time());
   for (int tries = 1; write_recorded(store_) != 0 && tries < kMostTries; ++tries)
     std::this_thread::sleep_for(std::chrono::milliseconds{100});
 }
 
-std::vector<CancelWatch::Late> CancelWatch::finish() {
+std::vector<LateCancelDetector::LateCancellation> LateCancelDetector::finish() {
   if (!ids_possibly_read_by_relay_.empty()) {
     wait_for_relays();
     const write_once::LateCancels noted(store_);
     std::erase_if(ids_possibly_read_by_relay_, [&](std::int64_t id) { return !noted.has_id(id); });
-    for (const Event& event : write_once::cancelled_among(store_, ids_possibly_read_by_relay_))
+    for (const Event& event : write_once::read_cancelled_events(store_, ids_possibly_read_by_relay_))
       if (noted.has(event))
-        late_cancels_.try_emplace(event.id,
-                                  Late{event.event_no, "its delivery had begun, so it may have arrived", true});
+        late_cancels_.try_emplace(
+            event.id, LateCancellation{event.event_no, "its delivery had begun, so it may have arrived", true});
   }
-  std::vector<Late> all;
+  std::vector<LateCancellation> all;
   all.reserve(late_cancels_.size());
   for (auto& [id, one] : late_cancels_) all.push_back(std::move(one));
   return all;

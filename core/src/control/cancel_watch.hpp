@@ -13,43 +13,44 @@ namespace waybill {
 /// A usual claim shows in the event's row, which then can't be cancelled. But a write-once relay and a subscription
 /// take events without changing their rows, so the cancel succeeds even though the event is on its way. This class
 /// checks what those relays hold, both before and after the change.
-class CancelWatch {
+class LateCancelDetector {
  public:
   /// An event that may arrive in spite of the cancel.
-  struct Late {
+  struct LateCancellation {
     std::string event_no;
     std::string why;
-    bool is_counted;  ///< It was passed to after(), so the command has counted it as cancelled.
+    bool is_counted_as_cancelled;  ///< It was passed to check_after_cancel(), so the command has counted it as
+                                   ///< cancelled.
   };
 
-  CancelWatch(IEventRepository& store, std::string subscription)
+  LateCancelDetector(IEventRepository& store, std::string subscription)
       : store_(store), subscription_(std::move(subscription)) {}
 
   /// Call it before the events with these ids are cancelled. It moves the deliveries that a relay has taken from `ids`
   /// to the result.
-  [[nodiscard]] std::vector<std::int64_t> before(std::vector<std::int64_t>& ids);
+  [[nodiscard]] std::vector<std::int64_t> check_before_cancel(std::vector<std::int64_t>& ids);
   /// Call it when some of them have been cancelled.
-  void after(std::span<const std::int64_t> ids);
+  void check_after_cancel(std::span<const std::int64_t> ids);
   /// Returns the events that may still arrive. If a write-once relay may have read one of the cancelled events, it
   /// first waits until that relay must have noticed the cancel.
-  [[nodiscard]] std::vector<Late> finish();
+  [[nodiscard]] std::vector<LateCancellation> finish();
 
  private:
   /// Maps the id of each event that a relay has taken for a subscription to the name of one such subscription.
-  using Taken = std::map<std::int64_t, std::string>;
+  using SubscriptionByEventId = std::map<std::int64_t, std::string>;
 
-  [[nodiscard]] Taken taken_deliveries() const;
-  void add_leased_delivery(std::int64_t id, bool is_counted);
+  [[nodiscard]] SubscriptionByEventId taken_deliveries() const;
+  void add_leased_delivery(std::int64_t id, bool is_counted_as_cancelled);
   void wait_for_relays() const;
 
   IEventRepository& store_;
   const std::string subscription_;
-  Taken leased_deliveries_;
+  SubscriptionByEventId leased_deliveries_;
   bool had_write_once_lease_{false};  ///< A write-once relay held partitions before the change.
   std::vector<std::int64_t>
       ids_possibly_read_by_relay_;  ///< The cancelled events that a write-once relay may have read.
   Duration cancelled_at_{0};        ///< The last of those was cancelled at this steady time.
-  std::map<std::int64_t, Late> late_cancels_;
+  std::map<std::int64_t, LateCancellation> late_cancels_;
 };
 
 }  // namespace waybill

@@ -15,10 +15,10 @@
 namespace waybill {
 
 /// Reads operators' commands from the store, and pauses, resumes or probes the relay's gates to match. Thread-safe.
-class CommandFollower {
+class OperatorCommandPoller {
  public:
   /// `gates` are those of the routes, in their order.
-  CommandFollower(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log);
+  OperatorCommandPoller(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log);
 
   /// Returns whether it has changed a gate. It implements RunnerOptions::steer, and asks the store five times a second
   /// at most.

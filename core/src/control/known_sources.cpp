@@ -25,7 +25,7 @@ SourceState& state_named(std::vector<SourceState>& states, const std::string& na
 
 }  // namespace
 
-ListedSource listed(const SourceStatus& source, Timestamp now) {
+ListedSource to_listed_source(const SourceStatus& source, Timestamp now) {
   const auto since = source.behind_for > Duration{0} ? std::optional{now - source.behind_for} : std::nullopt;
   return {source.name, source.trouble, source.lag, since, source.lag_bytes, source.held_bytes};
 }
@@ -40,7 +40,7 @@ SourceState state_of(const ListedSource& source) {
           source.held_bytes};
 }
 
-SourceState state_of(const SourceStatus& source, Timestamp now) { return state_of(listed(source, now)); }
+SourceState state_of(const SourceStatus& source, Timestamp now) { return state_of(to_listed_source(source, now)); }
 
 bool SourceState::is_fault(Timestamp now) const noexcept {
   if (status == Status::up || status == Status::standby) return false;
@@ -65,7 +65,7 @@ std::string status_text(const SourceState& source, Timestamp now) {
 }
 
 // A source that has never connected is left out, so that a mistyped URL leaves nothing to clean up.
-void remember_sources(IEventRepository& store, std::span<const SourceStatus> sources, bool have_stopped) try {
+void record_known_sources(IEventRepository& store, std::span<const SourceStatus> sources, bool have_stopped) try {
   const Timestamp now = store.now();
   kSourcesNote.edit(store, [&](nlohmann::json& note) {
     for (const SourceStatus& source : sources) {

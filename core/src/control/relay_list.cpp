@@ -29,8 +29,8 @@ namespace {
 
 /// JSON with the running relays, which each renew their entry. Write-once relays find conflicting relays there.
 constexpr auto kRelaysNote = json_note("relays");
-constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kRenewEvery;
-constexpr std::size_t kMostLeasesCounted = 10000;
+constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kEntryRenewalInterval;
+constexpr std::size_t kMaxLeasesCounted = 10000;
 
 /// The file itself is not opened, because closing it would drop SQLite's locks. Returns -1 without a file.
 int open_directory_of(const std::string& file) {
@@ -49,7 +49,7 @@ struct flock byte_lock(short type, std::uint64_t id) {
 }
 
 /// Returns nullopt when that can't be found out, as when the directory can't be opened.
-std::optional<bool> is_locked(std::uint64_t byte, const std::string& file) {
+std::optional<bool> is_directory_byte_locked(std::uint64_t byte, const std::string& file) {
   const int directory = open_directory_of(file);
   struct flock lock = byte_lock(F_WRLCK, byte);
   const bool is_known = ::fcntl(directory, F_OFD_GETLK, &lock) == 0;
@@ -83,7 +83,7 @@ std::string process_id_namespace() {
   return detail::hex_digits(detail::fnv1a(boot + space + host.data()));
 }
 
-bool has_no_process(const nlohmann::json& entry) {
+bool is_relay_process_gone(const nlohmann::json& entry) {
   const std::string space = text_at(entry, "pid_space");
   return !space.empty() && ::kill(static_cast<pid_t>(count_at(entry, "pid")), 0) != 0 && errno == ESRCH &&
          space == process_id_namespace();
@@ -117,7 +117,7 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
   relay.partition_owner = text_at(entry, "partition_owner");
   if (const std::string order = text_at(entry, "order"); !order.empty())
     relay.ordering = order == "aggregate" ? Ordering::aggregate : Ordering::none;
-  relay.is_dead = renewed ? has_no_process(entry) : !is_locked(relay.id, file).value_or(true);
+  relay.is_dead = renewed ? is_relay_process_gone(entry) : !is_directory_byte_locked(relay.id, file).value_or(true);
   relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kRelayLostAfter);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
   return relay;
@@ -225,7 +225,7 @@ bool is_covered_by_earlier_route(const ListedRelay& relay, const ListedRoute& ow
 }
 
 /// Names a route of each relay such that one event could take either, to different destinations, or returns "".
-std::string routes_that_diverge(const ListedRelay& one, const ListedRelay& other) {
+std::string describe_diverging_routes(const ListedRelay& one, const ListedRelay& other) {
   const auto is_same = [](const ListedRoute& a, const ListedRoute& b) {
     return a.pattern == b.pattern && a.name == b.name;
   };
@@ -260,7 +260,7 @@ bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
 }
 
 std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
-  if (const std::string routes = routes_that_diverge(one, other); !routes.empty())
+  if (const std::string routes = describe_diverging_routes(one, other); !routes.empty())
     return "the relays " + one.owner + " and " + other.owner +
            " send the same events to different destinations, so each gets only a part of them: " + routes;
   if (differ_in_order(one, other))
@@ -274,7 +274,7 @@ std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
 }
 
 const char* cure_for_conflict(const ListedRelay& one, const ListedRelay& other) {
-  if (!routes_that_diverge(one, other).empty())
+  if (!describe_diverging_routes(one, other).empty())
     return "if each destination needs all events, use `waybill subscriptions add`; if one replaces the other, stop the "
            "old relay; if they are one and the same, give both routes the same name";
   return differ_in_order(one, other) ? "`waybill rules order=aggregate` makes all relays keep the order"
@@ -315,15 +315,16 @@ RelayList read_relay_list(IEventRepository& store) {
     if (events.size() < page.limit) break;
     page.after_id = events.back().id;
     seen += events.size();
-    list.more_leases = seen > kMostLeasesCounted;
+    list.more_leases = seen > kMaxLeasesCounted;
   }
   for (auto& [owner, holder] : holders) list.leases.push_back(std::move(holder));
   return list;
 }
 
-bool is_locked_as_served(const StoreTraits& store, const std::string& pattern) {
+bool is_route_lock_held(const StoreTraits& store, const std::string& pattern) {
   return !store.file.empty() &&
-         is_locked(lock_byte_of_served_route(store.file, store.name_in_file, pattern), store.file) == true;
+         is_directory_byte_locked(lock_byte_of_served_route(store.file, store.name_in_file, pattern), store.file) ==
+             true;
 }
 
 RelayRegistration::RelayRegistration(ListedRelay relay, const StoreTraits& store, bool may_have_rivals)
@@ -340,12 +341,12 @@ RelayRegistration::RelayRegistration(ListedRelay relay, const StoreTraits& store
   struct flock lock = byte_lock(F_RDLCK, relay_.id);
   if (lock_directory_fd_ >= 0 && ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock) != 0)
     ::close(std::exchange(lock_directory_fd_, -1));
-  if (may_have_conflicting_relays_ && !must_be_listed()) lock_as_unlisted(F_RDLCK);
-  lock_served_routes(F_RDLCK);
+  if (may_have_conflicting_relays_ && !must_be_listed()) set_unlisted_relay_lock(F_RDLCK);
+  set_served_route_locks(F_RDLCK);
   initial_entry_ = relay_;
 }
 
-void RelayRegistration::lock_served_routes(short type) const {
+void RelayRegistration::set_served_route_locks(short type) const {
   if (lock_directory_fd_ < 0) return;
   const auto lock_for = [&](const std::string& pattern) {
     struct flock lock = byte_lock(type, lock_byte_of_served_route(database_file_, name_in_file_, pattern));
@@ -355,15 +356,16 @@ void RelayRegistration::lock_served_routes(short type) const {
   if (relay_.serves_subscriptions && !relay_.routes.empty()) lock_for("");
 }
 
-void RelayRegistration::lock_as_unlisted(short type) const {
+void RelayRegistration::set_unlisted_relay_lock(short type) const {
   struct flock lock = byte_lock(type, lock_byte_of_unlisted_relays(database_file_));
   ::fcntl(lock_directory_fd_, F_OFD_SETLK, &lock);
 }
 
-std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) const {
+std::vector<ListedRelay> RelayRegistration::conflicting_relays(IEventRepository& store) const {
   // A relay unlocks that byte only after it is listed. So checking the byte first and the list second can't miss it.
-  const bool has_unlisted = initial_entry_.write_once && lock_directory_fd_ >= 0 &&
-                            is_locked(lock_byte_of_unlisted_relays(database_file_), database_file_) == true;
+  const bool has_unlisted =
+      initial_entry_.write_once && lock_directory_fd_ >= 0 &&
+      is_directory_byte_locked(lock_byte_of_unlisted_relays(database_file_), database_file_) == true;
   std::vector<ListedRelay> relays = listed_relays(store);
   std::erase_if(relays, [&](const ListedRelay& one) {
     return !one.running || one.id == initial_entry_.id || !are_rivals(initial_entry_, one);
@@ -373,7 +375,7 @@ std::vector<ListedRelay> RelayRegistration::rivals(IEventRepository& store) cons
 }
 
 bool RelayRegistration::yields_to_conflicting_relay(IEventRepository& store, const LogSink& log) {
-  const std::vector<ListedRelay> found = rivals(store);
+  const std::vector<ListedRelay> found = conflicting_relays(store);
   const std::string rival = found.empty() ? "" : found.front().owner;
   if (std::exchange(last_conflicting_relay_, rival) == rival || rival.empty()) return !found.empty();
   const std::string yields = "claims events as usual while " + rival + " runs, which takes them too";
@@ -389,7 +391,8 @@ RelayRegistration::~RelayRegistration() {
   if (lock_directory_fd_ >= 0) ::close(lock_directory_fd_);
 }
 
-bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error) {
+bool RelayRegistration::register_or_renew(IEventRepository& store, std::vector<ListedSource> sources,
+                                          std::string store_error) {
   relay_.store_error = std::move(store_error);
   relay_.sources = std::move(sources);
   const Timestamp now = store.now();
@@ -397,7 +400,7 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
   // A drain registers late, and the leases that it has taken until then must not look like those of a predecessor.
   if (joins) relay_.started = now - (steady_time() - constructed_at_);
   nlohmann::json own = relay_entry(relay_);
-  if (must_renew()) set_members(own, {{"renewed", now}, {"pid_space", process_id_namespace()}});
+  if (must_renew_entry()) set_members(own, {{"renewed", now}, {"pid_space", process_id_namespace()}});
   bool was_listed = false;
   kRelaysNote.edit(store, [&](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();
@@ -414,13 +417,13 @@ bool RelayRegistration::sign(IEventRepository& store, std::vector<ListedSource> 
     if (!was_listed) kept.push_back(own);
     entries = std::move(kept);
   });
-  if (joins && may_have_conflicting_relays_ && !must_be_listed()) lock_as_unlisted(F_UNLCK);
+  if (joins && may_have_conflicting_relays_ && !must_be_listed()) set_unlisted_relay_lock(F_UNLCK);
   relay_.running = true;
   return !was_listed;
 }
 
 void RelayRegistration::leave(IEventRepository& store) const {
-  lock_served_routes(F_UNLCK);
+  set_served_route_locks(F_UNLCK);
   if (!relay_.running) return;
   kRelaysNote.edit(store, [this](nlohmann::json& entries) {
     nlohmann::json kept = nlohmann::json::array();

@@ -24,12 +24,12 @@ namespace waybill {
 
 /// Returns whether a running relay holds the lock for the route with this pattern. The pattern "" stands for the
 /// subscriptions. It returns false for a store without a file.
-[[nodiscard]] bool is_locked_as_served(const StoreTraits& store, const std::string& pattern);
+[[nodiscard]] bool is_route_lock_held(const StoreTraits& store, const std::string& pattern);
 
 /// Writes, renews and removes the entry, and holds the locks described above. Thread-compatible.
 class RelayRegistration {
  public:
-  static constexpr Duration kRenewEvery = std::chrono::seconds{15};
+  static constexpr Duration kEntryRenewalInterval = std::chrono::seconds{15};
 
   /// Of `relay`, the members from `id` to `is_dead` are not used. A relay may have rivals if it has routes on a table
   /// that can be written once.
@@ -39,30 +39,30 @@ class RelayRegistration {
   RelayRegistration& operator=(const RelayRegistration&) = delete;
 
   /// Registers the relay, or renews its entry. Returns true if it was not listed before.
-  bool sign(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error = {});
-  [[nodiscard]] bool must_renew() const noexcept { return lock_directory_fd_ < 0; }
+  bool register_or_renew(IEventRepository& store, std::vector<ListedSource> sources, std::string store_error = {});
+  [[nodiscard]] bool must_renew_entry() const noexcept { return lock_directory_fd_ < 0; }
   /// Returns whether the relay must register before its first claim, even for a short drain.
   [[nodiscard]] bool must_be_listed() const noexcept {
-    return may_have_conflicting_relays_ && (relay_.write_once || must_renew());
+    return may_have_conflicting_relays_ && (relay_.write_once || must_renew_entry());
   }
   /// Returns the running relays that are its rivals. Unlike the other methods, it is thread-safe.
-  [[nodiscard]] std::vector<ListedRelay> rivals(IEventRepository& store) const;
+  [[nodiscard]] std::vector<ListedRelay> conflicting_relays(IEventRepository& store) const;
   /// Returns whether a conflicting relay runs, so that this one must claim as usual, and logs each new one. It
   /// implements WriteOnceOptions::has_rival. One thread may call it concurrently with the other methods.
   [[nodiscard]] bool yields_to_conflicting_relay(IEventRepository& store, const LogSink& log);
   /// Removes the entry, and releases the locks of the routes.
   void leave(IEventRepository& store) const;
-  /// Returns 0 until the first sign().
+  /// Returns 0 until the first register_or_renew().
   [[nodiscard]] std::uint64_t id() const noexcept { return relay_.running ? relay_.id : 0; }
   /// Returns the ids of the other relays that run.
   [[nodiscard]] std::vector<std::uint64_t> others(IEventRepository& store);
-  /// Returns its conflicts with the relays that sign() or others() has last read, once for each of them.
+  /// Returns its conflicts with the relays that register_or_renew() or others() has last read, once for each of them.
   [[nodiscard]] std::vector<std::string> new_conflicts();
-  [[nodiscard]] bool writes_once() const noexcept { return relay_.write_once; }
+  [[nodiscard]] bool is_write_once_relay() const noexcept { return relay_.write_once; }
 
  private:
-  void lock_as_unlisted(short type) const;
-  void lock_served_routes(short type) const;
+  void set_unlisted_relay_lock(short type) const;
+  void set_served_route_locks(short type) const;
 
   ListedRelay relay_;
   ListedRelay initial_entry_;  ///< A copy from the start that never changes, so other threads may read it.

@@ -1,6 +1,6 @@
 // Implements `waybill pause`, `resume` and `try`. An operator's process has no connection to the relays, so it writes
-// the command into the store, where each relay's CommandFollower reads it. A pause therefore also holds for relays that
-// start later.
+// the command into the store, where each relay's OperatorCommandPoller reads it. A pause therefore also holds for
+// relays that start later.
 //
 // For routes, one metadata entry holds {PATTERN: {"tries": 2, "paused": {"since", "by", "reason", "target",
 // "beside"}}}. A try raises a counter and stores no time, so that no step of a clock can hide it. A subscription keeps
@@ -30,7 +30,7 @@ constexpr auto kCommandsNote = json_note("orders");
 
 /// A relay uses the commands that it has read for this long, before it reads them again.
 constexpr std::chrono::milliseconds kCommandsCacheTime{200};
-constexpr std::size_t kLongestPauseReason = 1000;
+constexpr std::size_t kMaxPauseReasonBytes = 1000;
 
 std::optional<Pause> parse_pause(const nlohmann::json& entry) {
   const nlohmann::json& pause = member_at(entry, "paused");
@@ -80,12 +80,12 @@ std::vector<std::string> subscription_names(IEventRepository& store) {
 }
 
 void require_short_reason(const DestinationCommand& command) {
-  if (command.reason.size() > kLongestPauseReason) throw ConfigError("the reason has more than 1000 bytes");
+  if (command.reason.size() > kMaxPauseReasonBytes) throw ConfigError("the reason has more than 1000 bytes");
 }
 
 /// Returns the destinations that the command names. Throws ConfigError if one is unknown.
-CommandResult named_destinations(IEventRepository& store, const DestinationCommand& command,
-                                 const std::vector<RouteState>& routes) {
+CommandResult resolve_destination_names(IEventRepository& store, const DestinationCommand& command,
+                                        const std::vector<RouteState>& routes) {
   CommandResult meant;
   std::set<std::string> unknown(command.names.begin(), command.names.end());
   std::vector<std::string> known;
@@ -184,8 +184,8 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
       paused = {txn.now, printable_line(command.by), printable_line(command.reason)};
     if (paused) result.paused = Pause{*paused};
     if (!result.changed) return;
-    if (!paused) ++one.tries;
-    txn.redefine(one);
+    if (!paused) ++one.probe_request_count;
+    txn.save_definition(one);
   });
   return result;
 }
@@ -193,7 +193,7 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
 CommandResult apply_command(IEventRepository& store, const DestinationCommand& command) {
   require_short_reason(command);
   const std::vector<RouteState> routes = known_routes(store, command);
-  CommandResult result = named_destinations(store, command, routes);
+  CommandResult result = resolve_destination_names(store, command, routes);
   const bool has_routes = !result.destinations.front().pattern.empty();  // Routes come first.
   const Timestamp now = store.now();
   if (has_routes)
@@ -245,10 +245,11 @@ std::string pause_text(const Pause& pause) {
          (pause.reason.empty() ? "" : ": " + pause.reason);
 }
 
-CommandFollower::CommandFollower(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates, LogSink log)
+OperatorCommandPoller::OperatorCommandPoller(std::vector<RouteState> routes, std::vector<std::shared_ptr<Gate>> gates,
+                                             LogSink log)
     : routes_(std::move(routes)), gates_(std::move(gates)), log_(std::move(log)), try_command_counts_(routes_.size()) {}
 
-bool CommandFollower::follow(IEventRepository& store) {
+bool OperatorCommandPoller::follow(IEventRepository& store) {
   const auto asked = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   if (asked < commands_cached_until_) return false;
@@ -270,10 +271,10 @@ bool CommandFollower::follow(IEventRepository& store) {
   return changed;
 }
 
-bool CommandFollower::apply(std::size_t at, const nlohmann::json& commands, Timestamp now) {
+bool OperatorCommandPoller::apply(std::size_t at, const nlohmann::json& commands, Timestamp now) {
   Gate& gate = *gates_[at];
-  const std::uint64_t tries = count_at(member_at(commands, routes_[at].pattern.to_string()), "tries");
-  const bool is_tried = std::exchange(try_command_counts_[at], tries) != tries;
+  const std::uint64_t probe_request_count = count_at(member_at(commands, routes_[at].pattern.to_string()), "tries");
+  const bool is_tried = std::exchange(try_command_counts_[at], probe_request_count) != probe_request_count;
   if (is_tried) {
     gate.try_now(now);
     last_try_command_at_ = now;
@@ -286,7 +287,7 @@ bool CommandFollower::apply(std::size_t at, const nlohmann::json& commands, Time
   return true;
 }
 
-Timestamp CommandFollower::last_try() const {
+Timestamp OperatorCommandPoller::last_try() const {
   const std::lock_guard lock(mutex_);
   return last_try_command_at_;
 }

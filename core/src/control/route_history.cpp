@@ -20,17 +20,17 @@ namespace waybill {
 namespace {
 
 // A sheet is {"sheet": N, "0": {PATTERN: SAMPLE}, … "9": …}. N tells it from the sheet that had its place before.
-constexpr std::uint64_t kStepsPerSheet = 10;
+constexpr std::uint64_t kTimeStepsPerEntry = 10;
 
-std::uint64_t sheet_count_of(const HistoryScale& scale) {
-  return (scale.steps + kStepsPerSheet - 1) / kStepsPerSheet + 1;
+std::uint64_t entry_count_in_ring(const HistoryScale& scale) {
+  return (scale.steps + kTimeStepsPerEntry - 1) / kTimeStepsPerEntry + 1;
 }
 
-auto sheet_note(const HistoryScale& scale, std::uint64_t sheet) {
-  return json_note(scale.note) + std::to_string(sheet % sheet_count_of(scale));
+auto history_entry_note(const HistoryScale& scale, std::uint64_t sheet) {
+  return json_note(scale.note) + std::to_string(sheet % entry_count_in_ring(scale));
 }
 
-std::uint64_t step_at(Timestamp time, const HistoryScale& scale) {
+std::uint64_t time_step_index(Timestamp time, const HistoryScale& scale) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(0, time.time_since_epoch() / scale.step));
 }
 
@@ -61,10 +61,11 @@ void write_sample(const RouteSample& sample, nlohmann::json& object) {
   for (const auto& [number, events] : sample.latencies) object_at(object, "latencies")[std::to_string(number)] = events;
 }
 
-void add_to_sheet(std::uint64_t step, const RouteSamples& samples, nlohmann::json& sheet) {
-  if (member_at(sheet, "sheet") != step / kStepsPerSheet) sheet = json_object({{"sheet", step / kStepsPerSheet}});
+void add_to_history_entry(std::uint64_t step, const RouteSamples& samples, nlohmann::json& sheet) {
+  if (member_at(sheet, "sheet") != step / kTimeStepsPerEntry)
+    sheet = json_object({{"sheet", step / kTimeStepsPerEntry}});
   for (const auto& [pattern, sample] : samples) {
-    nlohmann::json& object = object_at(object_at(sheet, std::to_string(step % kStepsPerSheet)), pattern);
+    nlohmann::json& object = object_at(object_at(sheet, std::to_string(step % kTimeStepsPerEntry)), pattern);
     RouteSample sum = parse_route_sample(object);
     sum.add(sample);
     write_sample(sum, object);
@@ -74,11 +75,11 @@ void add_to_sheet(std::uint64_t step, const RouteSamples& samples, nlohmann::jso
 /// Reads all steps, because an idle relay's last count may be older than those that are asked for.
 std::map<std::uint64_t, RouteSamples> read_stored_steps(IEventQueries& store, const HistoryScale& scale) {
   std::map<std::uint64_t, RouteSamples> steps;
-  for (std::uint64_t number = 0; number < sheet_count_of(scale); ++number) {
-    const nlohmann::json sheet = sheet_note(scale, number).read(store);
-    for (std::uint64_t place = 0; place < kStepsPerSheet; ++place)
+  for (std::uint64_t number = 0; number < entry_count_in_ring(scale); ++number) {
+    const nlohmann::json sheet = history_entry_note(scale, number).read(store);
+    for (std::uint64_t place = 0; place < kTimeStepsPerEntry; ++place)
       for (const auto& route : member_at(sheet, std::to_string(place)).items())
-        steps[count_at(sheet, "sheet") * kStepsPerSheet + place][route.key()] = parse_route_sample(route.value());
+        steps[count_at(sheet, "sheet") * kTimeStepsPerEntry + place][route.key()] = parse_route_sample(route.value());
   }
   return steps;
 }
@@ -114,15 +115,17 @@ std::optional<double> RouteSample::latency(unsigned percentile) const {
 void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& samples) {
   if (samples.empty()) return;
   for (const HistoryScale& scale : {kByMinute, kByHour}) {
-    const std::uint64_t step = step_at(now, scale);
-    sheet_note(scale, step / kStepsPerSheet).edit(store, [&](auto& sheet) { add_to_sheet(step, samples, sheet); });
+    const std::uint64_t step = time_step_index(now, scale);
+    history_entry_note(scale, step / kTimeStepsPerEntry).edit(store, [&](auto& sheet) {
+      add_to_history_entry(step, samples, sheet);
+    });
   }
 }
 
 std::vector<RouteSamples> read_history(IEventQueries& store, Timestamp now, const HistoryScale& scale,
                                        std::size_t count) {
   const std::map<std::uint64_t, RouteSamples> kept = read_stored_steps(store, scale);
-  const std::uint64_t last = step_at(now, scale);
+  const std::uint64_t last = time_step_index(now, scale);
   std::vector<RouteSamples> history(count);
   std::map<std::string, std::uint64_t> backlogs;
   auto next = kept.begin();
@@ -144,25 +147,25 @@ RouteSamples backlog_samples(const std::vector<RouteState>& routes, const std::v
   return samples;
 }
 
-RouteSampler::RouteSampler(const std::vector<RouteState>& routes, ITelemetry& next) : next_(next) {
-  for (const RouteState& route : routes) patterns_[route.name] = route.pattern.to_string();
+RouteSampler::RouteSampler(const std::vector<RouteState>& routes, ITelemetry& next) : next_telemetry_(next) {
+  for (const RouteState& route : routes) pattern_by_route_name_[route.name] = route.pattern.to_string();
 }
 
 void RouteSampler::count(std::string_view name, const Labels& labels, std::uint64_t by) noexcept {
-  next_.count(name, labels, by);
+  next_telemetry_.count(name, labels, by);
   const bool is_expiry = name == "events_expired_total";
   if (name != "events_failed_total" && name != "events_rejected_total" && !is_expiry) return;
-  const auto route = patterns_.find(labels.route);
-  if (route == patterns_.end()) return;
+  const auto route = pattern_by_route_name_.find(labels.route);
+  if (route == pattern_by_route_name_.end()) return;
   const std::lock_guard lock(mutex_);
-  (is_expiry ? expired_[route->second] : samples_[route->second].failed) += by;
+  (is_expiry ? expired_by_route_[route->second] : samples_[route->second].failed) += by;
 }
 
 void RouteSampler::observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept {
-  next_.observe(name, labels, values);
+  next_telemetry_.observe(name, labels, values);
   if (name != "event_age_at_delivery_seconds") return;
-  const auto route = patterns_.find(labels.route);
-  if (route == patterns_.end()) return;
+  const auto route = pattern_by_route_name_.find(labels.route);
+  if (route == pattern_by_route_name_.end()) return;
   const std::lock_guard lock(mutex_);
   RouteSample& sample = samples_[route->second];
   for (const Duration age : values) {
@@ -174,7 +177,7 @@ void RouteSampler::observe(std::string_view name, const Labels& labels, std::spa
 
 std::map<std::string, std::uint64_t> RouteSampler::expired() {
   const std::lock_guard lock(mutex_);
-  return expired_;
+  return expired_by_route_;
 }
 
 RouteSamples RouteSampler::take() {

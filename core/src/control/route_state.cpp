@@ -45,7 +45,7 @@ RouteState parse_route_state(const nlohmann::json& entry) {
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
   route.rate = text_at(entry, "rate");
-  route.hands_over = entry.contains("hands_over") || route.target() == kHandoverUrl;
+  route.is_subscriptions_route = entry.contains("hands_over") || route.target() == kHandoverUrl;
   return route;
 }
 
@@ -81,7 +81,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"skips_dead", true, route.dead_head == DeadHead::skip},
        {"rate", route.rate, !route.rate.empty()},
        {"expired", expired, expired > 0},
-       {"hands_over", true, route.hands_over},
+       {"hands_over", true, route.is_subscriptions_route},
        {"error_time", state.last_error_time, state.last_error_time.has_value()},
        {"down_since", state.down_since, state.down_since.has_value()},
        {"failing_since", state.failing_since, state.failing_since.has_value()},

@@ -15,7 +15,9 @@ namespace {
 /// JSON with what brokers have discarded unread, by readers.
 constexpr auto kSourceLossesNote = json_note("waybill.source_losses");
 
-auto place_note(const std::string& source) { return json_note(fitted(notes::named(notes::kSourcePlace, source))); }
+auto source_position_note(const std::string& source) {
+  return json_note(fitted(notes::named(notes::kSourcePlace, source)));
+}
 
 }  // namespace
 
@@ -30,13 +32,13 @@ std::string source_name(const Url& url) {
 }
 
 SourcePlace read_source_place(IEventQueries& store, const std::string& source) {
-  const nlohmann::json note = place_note(source).read(store);
+  const nlohmann::json note = source_position_note(source).read(store);
   return {text_at(note, "checkpoint"), static_cast<std::size_t>(count_at(note, "wanted_bytes"))};
 }
 
 void write_source_place(IEventQueries& store, const std::string& source, const SourcePlace& place) {
-  place_note(source).write(store,
-                           json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}}));
+  source_position_note(source).write(
+      store, json_object({{"checkpoint", place.checkpoint}, {"wanted_bytes", place.wanted_bytes}}));
 }
 
 void record_loss(IEventRepository& store, const std::string& source, std::optional<std::uint64_t> messages,

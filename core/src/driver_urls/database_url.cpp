@@ -30,7 +30,7 @@ constexpr std::string_view kFailoverModes = "loadbalance|load-balance|replicatio
 /// Removes `WORD:` from the start of `text` if it is one of `words`.
 bool strip_scheme_prefix(std::string_view& text, std::string_view words) {
   const std::size_t colon = text.find(':');
-  if (colon == std::string_view::npos || !is_among(text.substr(0, colon), words)) return false;
+  if (colon == std::string_view::npos || !matches_any_choice(text.substr(0, colon), words)) return false;
   text.remove_prefix(colon + 1);
   return true;
 }
@@ -92,7 +92,7 @@ std::optional<std::string> convert_go_mysql_dsn(std::string_view text) {
   std::string_view password = text.substr(0, at);
   const std::string_view user = detail::cut_word(password, ':');
   if (password.starts_with("//") || user.find_first_of("/?=+ ") != std::string_view::npos ||
-      is_among(user, "exec|sqlite|memory|file|jdbc|r2dbc"))
+      matches_any_choice(user, "exec|sqlite|memory|file|jdbc|r2dbc"))
     return std::nullopt;
 
   std::string_view rest = text.substr(at + 1);
@@ -133,7 +133,7 @@ StandardUrl in_standard_form(std::string_view text) {
   std::string_view driver = detail::cut_word(rest, ':');
   std::string database{detail::cut_word(driver, '+')};
   if (database == "mysql2") database = "mysql";  // Rails names its driver.
-  if (!is_database_scheme(database) || !(driver.empty() || is_among(driver, kSqlAlchemyDrivers)))
+  if (!is_database_scheme(database) || !(driver.empty() || matches_any_choice(driver, kSqlAlchemyDrivers)))
     return {std::string{text}};
   if (is_java) (void)strip_scheme_prefix(rest, kFailoverModes);
   if (is_jdbc && database == "postgresql" && rest.find_first_of("/:@") >= rest.find('?'))
@@ -146,7 +146,7 @@ StandardUrl in_standard_form(std::string_view text) {
 bool is_connection_string(std::string_view text) {
   const std::string_view front = text.substr(0, text.find_first_of(":/?"));
   if (front.find('=') != std::string_view::npos) return true;
-  return (is_among(front, kDatabaseSchemes) || is_among(front, "pgsql|jdbc")) &&
+  return (matches_any_choice(front, kDatabaseSchemes) || matches_any_choice(front, "pgsql|jdbc")) &&
          !connection_string_from_password_on(text).empty();
 }
 

@@ -8,7 +8,7 @@
 
 namespace waybill {
 
-[[nodiscard]] inline bool is_among(std::string_view text, std::string_view choices) {
+[[nodiscard]] inline bool matches_any_choice(std::string_view text, std::string_view choices) {
   return !detail::find_choice(text, choices).empty();
 }
 

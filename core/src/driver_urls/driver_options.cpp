@@ -97,7 +97,7 @@ void set_option(Url& url, std::string_view name, std::string_view value) {
 
 void translate(Url& url, std::span<const OptionTranslation> table, std::string_view name, std::string_view value) {
   const auto row = std::find_if(table.begin(), table.end(), [&](const OptionTranslation& one) {
-    return is_among(name, one.names) && (one.values.empty() || is_among(value, one.values));
+    return matches_any_choice(name, one.names) && (one.values.empty() || matches_any_choice(value, one.values));
   });
   if (row == table.end())
     set_option(url, name, value);
@@ -107,7 +107,7 @@ void translate(Url& url, std::span<const OptionTranslation> table, std::string_v
 
 bool has_option(const Url& url, std::string_view names, std::string_view values = {}) {
   return std::any_of(url.query.begin(), url.query.end(), [&](const auto& one) {
-    return is_among(one.first, names) && (values.empty() || is_among(one.second, values));
+    return matches_any_choice(one.first, names) && (values.empty() || matches_any_choice(one.second, values));
   });
 }
 
@@ -116,7 +116,7 @@ bool is_tuning_option(std::string_view name, std::string_view patterns) {
     std::string_view pattern = detail::cut_word(patterns, '|');
     const bool is_prefix = pattern.ends_with('*');
     if (is_prefix) pattern.remove_suffix(1);
-    if (is_among(is_prefix ? name.substr(0, pattern.size()) : name, pattern)) return true;
+    if (matches_any_choice(is_prefix ? name.substr(0, pattern.size()) : name, pattern)) return true;
   }
   return false;
 }
@@ -136,9 +136,9 @@ void translate_for_postgres(const Url& given, UrlDialect dialect, Url& url) {
   const bool ssl_verifies = dialect == UrlDialect::jdbc && given.option("sslmode") == nullptr &&
                             !has_option(given, "sslfactory", kNonValidatingSslFactory);
   for (const auto& [name, value] : given.query) {
-    if (ssl_verifies && name == "ssl" && !is_among(value, kFalseSpellings))
+    if (ssl_verifies && name == "ssl" && !matches_any_choice(value, kFalseSpellings))
       set_option(url, "sslmode", "verify-full");
-    else if (is_among(name, "currentSchema|search_path"))
+    else if (matches_any_choice(name, "currentSchema|search_path"))
       set_search_path(url, value);
     else if (const std::string* earlier = url.option("options"); earlier != nullptr && name == "options")
       set_option(url, name, value + " " + *earlier);
@@ -153,9 +153,9 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
     if (dialect == UrlDialect::go && (name == "timeout" || (name == "time_zone" && value.starts_with('\'')))) continue;
     if (name == "user")
       url.user = value;
-    else if (is_among(name, "sslcert") && has_option(given, "sslkey|sslca"))
+    else if (matches_any_choice(name, "sslcert") && has_option(given, "sslkey|sslca"))
       set_option(url, "client_cert_file", value);  // So Rails means it. Alone, it is Prisma's name for the authority.
-    else if (is_among(name, "ssl_key|ssl-key|sslkey") && has_option(given, "ssl_cert|ssl-cert|sslcert"))
+    else if (matches_any_choice(name, "ssl_key|ssl-key|sslkey") && has_option(given, "ssl_cert|ssl-cert|sslcert"))
       set_option(url, "client_key_file", value);  // Alone, it may be the key itself, and must stay hidden in messages.
     else if (name == "connect_timeout" && is_digits(value))
       set_option(url, name, value + "s");
@@ -173,23 +173,24 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
     set_option(url, "tls", "verify");
   // Only without TLS does the client library ask for the server's key, and then nothing keeps it from asking.
   if (has_option(url, "tls", "required|verify"))
-    std::erase_if(url.query, [](const auto& one) { return is_among(one.first, "allowPublicKeyRetrieval"); });
+    std::erase_if(url.query, [](const auto& one) { return matches_any_choice(one.first, "allowPublicKeyRetrieval"); });
 }
 
 bool is_sqlite_tuning_option(std::string_view name, std::string_view value) {
   // Waybill has these two options as well, with other values.
   if (name == "busy_timeout") return is_digits(value);
-  if (name == "synchronous") return is_digits(value) || is_among(value, "off|extra");
+  if (name == "synchronous") return is_digits(value) || matches_any_choice(value, "off|extra");
   if (name == "_pragma") {  // NAME(VALUE) or NAME=VALUE
     name = value.substr(0, value.find_first_of("(= "));
     value.remove_prefix(std::min(value.find_first_not_of("(= ", name.size()), value.size()));
     value = value.substr(0, value.find(')'));
   }
   if (name.starts_with('_')) name.remove_prefix(1);
-  if (name == "mode") return is_among(value, "rw|rwc");
-  if (is_among(name, "locking|locking_mode")) return is_among(value, "normal");
-  if (is_among(name, "secure_delete|query_only|immutable|nolock")) return is_among(value, "false|0|no|off");
-  return is_tuning_option(name, kSqliteTuning);
+  if (name == "mode") return matches_any_choice(value, "rw|rwc");
+  if (matches_any_choice(name, "locking|locking_mode")) return matches_any_choice(value, "normal");
+  if (matches_any_choice(name, "secure_delete|query_only|immutable|nolock"))
+    return matches_any_choice(value, "false|0|no|off");
+  return is_tuning_option(name, kIgnoredSqliteDriverOptions);
 }
 
 }  // namespace
@@ -208,7 +209,7 @@ void translate_driver_options(Url& url, UrlDialect dialect) {
   for (auto& option : std::exchange(url.query, {})) {
     if (option.first == "password")
       url.password = option.second;
-    else if (!is_tuning_option(option.first, kServerTuning))
+    else if (!is_tuning_option(option.first, kIgnoredServerDriverOptions))
       given.query.push_back(std::move(option));
   }
   if (url.scheme.starts_with("postgres")) return translate_for_postgres(given, dialect, url);

@@ -7,7 +7,7 @@
 
 namespace waybill {
 
-inline constexpr std::string_view kServerTuning =
+inline constexpr std::string_view kIgnoredServerDriverOptions =
     // Prisma and Supabase
     "connection_limit|pool_timeout|socket_timeout|statement_cache_size|max_connection_lifetime|"
     "max_idle_connection_lifetime|pgbouncer|supa|workaround|"
@@ -60,7 +60,7 @@ inline constexpr std::string_view kServerTuning =
     "receiveBufferSize|sendBufferSize|sslResponseTimeout|stringtype|unknownLength|xmlFactoryFactory|TC_*";
 
 /// Pragmas and options of JDBC, Go and Prisma. Go's drivers write them behind an underscore.
-inline constexpr std::string_view kSqliteTuning =
+inline constexpr std::string_view kIgnoredSqliteDriverOptions =
     "analysis_limit|application_id|auto_vacuum|automatic_index|busy_timeout|cache|cache_size|cache_spill|"
     "case_sensitive_like|connection_limit|count_changes|cslike|date_*|default_cache_size|defer_*|"
     "enable_load_extension|encoding|fk|foreign_keys|full_column_names|fullfsync|fullsync|ignore_check_constraints|"

@@ -169,9 +169,9 @@ std::vector<char*> c_string_pointers(std::vector<std::string>& texts) {
 }
 
 /// A started program and the ends of its pipes that are ours.
-class Child {
+class SpawnedProgram {
  public:
-  explicit Child(KeptOutput kept) : output_to_keep_(kept) {}
+  explicit SpawnedProgram(KeptOutput kept) : output_to_keep_(kept) {}
 
   /// Starts the program. Returns 0, or the error number.
   int start(std::vector<std::string> command, std::vector<std::string> environment) {
@@ -200,7 +200,7 @@ class Child {
     if (error != 0) return error;
     // This uses syscall(), because glibc 2.36 declares pidfd_open() for C only.
     pidfd_ = Fd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
-    status_ = std::move(status.read);
+    exit_status_pipe_ = std::move(status.read);
     input_ = std::move(input.write);
     output_ = std::move(output.read);
     ::fcntl(input_.get(), F_SETFL, O_NONBLOCK);
@@ -244,7 +244,7 @@ class Child {
     }
     if (reaped > 0 && WIFSIGNALED(status))
       result.signal = WTERMSIG(status);
-    else if (status_.is_open())
+    else if (exit_status_pipe_.is_open())
       read_reported_status(result);
     else if (reaped > 0)
       result.exit_status = WEXITSTATUS(status);
@@ -254,8 +254,8 @@ class Child {
   void read_reported_status(RunResult& result) const {
     constexpr int kBySignal = 128;  // A shell adds the signal to this.
     std::array<char, 8> text{};
-    ::fcntl(status_.get(), F_SETFL, O_NONBLOCK);
-    if (::read(status_.get(), text.data(), text.size() - 1) <= 0) return;
+    ::fcntl(exit_status_pipe_.get(), F_SETFL, O_NONBLOCK);
+    if (::read(exit_status_pipe_.get(), text.data(), text.size() - 1) <= 0) return;
     const int status = detail::parse_number<int>(detail::trim(text.data())).value_or(-1);
     if (status > kBySignal && status < kBySignal + NSIG)
       result.signal = status - kBySignal;
@@ -287,7 +287,7 @@ class Child {
   Fd pidfd_;
   Fd input_;
   Fd output_;
-  Fd status_;  ///< The pipe is open if a shell reports the status.
+  Fd exit_status_pipe_;  ///< The pipe is open if a shell reports the status.
   bool interrupted_{false};
 };
 
@@ -300,45 +300,47 @@ class RunningPrograms {
     return runs;
   }
 
-  /// Call it before starting a program. If it returns false, the program must not start. Otherwise leave() must follow.
-  bool enter() {
+  /// Call it before starting a program. If it returns false, the program must not start. Otherwise unregister_program()
+  /// must follow.
+  bool try_reserve_start() {
     const std::lock_guard lock(mutex_);
-    if (!ended_) ++program_count_;
-    return !ended_;
+    if (!is_shutting_down_) ++program_count_;
+    return !is_shutting_down_;
   }
   void add(pid_t group) {
     const std::lock_guard lock(mutex_);
     process_groups_.insert(group);
-    if (ended_) ::kill(-group, SIGKILL);
+    if (is_shutting_down_) ::kill(-group, SIGKILL);
   }
   /// Call it before the program is reaped, since its process id may be reused afterwards. Pass 0 if it did not start.
   /// Returns whether end() has been called.
-  bool leave(pid_t group) {
+  bool unregister_program(pid_t group) {
     const std::lock_guard lock(mutex_);
-    if (process_groups_.erase(group) != 0 && ended_) ::kill(-group, SIGKILL);  // its children may have outlasted it
+    if (process_groups_.erase(group) != 0 && is_shutting_down_)
+      ::kill(-group, SIGKILL);  // its children may have outlasted it
     --program_count_;
-    program_left_.notify_all();
-    return ended_;
+    program_ended_signal_.notify_all();
+    return is_shutting_down_;
   }
 
   /// Ends all programs with SIGTERM and then SIGKILL, and lets no further one start. Returns whether any was running.
   bool end() {
     std::unique_lock lock(mutex_);
     const bool any = program_count_ != 0;
-    ended_ = true;
+    is_shutting_down_ = true;
     for (const int signal : {SIGTERM, SIGKILL}) {
       for (const pid_t group : process_groups_) ::kill(-group, signal);
-      program_left_.wait_for(lock, kSigtermGracePeriod, [this] { return program_count_ == 0; });
+      program_ended_signal_.wait_for(lock, kSigtermGracePeriod, [this] { return program_count_ == 0; });
     }
     return any;
   }
 
  private:
   std::mutex mutex_;
-  std::condition_variable program_left_;
+  std::condition_variable program_ended_signal_;
   std::set<pid_t> process_groups_;
   std::size_t program_count_{0};  ///< It includes programs that are being started, and have no group yet.
-  bool ended_{false};
+  bool is_shutting_down_{false};
 };
 
 }  // namespace
@@ -370,18 +372,18 @@ RunResult run_program(const std::vector<std::string>& command, std::vector<std::
   RunResult result;
   const auto deadline = SteadyClock::now() + limit;
   RunningPrograms& runs = RunningPrograms::all();
-  result.ended = !runs.enter();
+  result.ended = !runs.try_reserve_start();
   if (result.ended) return result;
-  Child child{kept};
+  SpawnedProgram child{kept};
   result.start_error = child.start(command, std::move(environment));
   if (result.start_error != 0) {
-    runs.leave(0);
+    runs.unregister_program(0);
     return result;
   }
   runs.add(child.pid());
   result.timed_out = !child.communicate(input, deadline, result.output_end);
   if (result.timed_out || child.is_interrupted()) child.kill();
-  result.ended = runs.leave(child.pid()) || child.is_interrupted();
+  result.ended = runs.unregister_program(child.pid()) || child.is_interrupted();
   child.wait(result);
   if (result.output_end.size() > kept.bytes) result.output_end.erase(0, result.output_end.size() - kept.bytes);
   return result;

@@ -15,7 +15,7 @@
 namespace waybill::detail {
 namespace {
 
-constexpr std::size_t kLongestSecret = 65536;
+constexpr std::size_t kMaxSecretBytes = 65536;
 
 /// One run of a password command, shared by all threads that need the password at that time. So connections that open
 /// together start the program only once. The first thread to get the mutex runs it, and the others use its result.
@@ -25,7 +25,7 @@ struct SharedPasswordCommandRun {
   std::string failure;
 };
 
-std::string only_line(std::string output) {
+std::string require_single_line(std::string output) {
   output.erase(output.find_last_not_of("\r\n") + 1);
   if (output.empty() || output.find('\n') != std::string::npos || output.find('\0') != std::string::npos)
     throw ConfigError("password_command gave no password; it must print one line, and nothing else");
@@ -42,7 +42,7 @@ void check_secret_command(const std::string& option, const std::string& command)
 std::string run_secret_command(const std::string& option, const std::string& command, Duration limit) {
   check_secret_command(option, command);
   RunResult run = run_program(words_of(command), environment_with({}, {"*"}), "", limit,
-                              {.bytes = kLongestSecret + 1, .errors = false});
+                              {.bytes = kMaxSecretBytes + 1, .errors = false});
   if (run.start_error != 0)
     throw ConfigError(option + " does not start: " + std::generic_category().message(run.start_error));
   if (run.ended) throw ConfigError(option + " was ended, because the relay is stopping");
@@ -52,7 +52,7 @@ std::string run_secret_command(const std::string& option, const std::string& com
   if (run.exit_status != 0)
     throw ConfigError(option + " ended with status " + std::to_string(run.exit_status) +
                       "; run it by hand to see its messages");
-  if (run.output_end.size() > kLongestSecret) throw ConfigError(option + " printed more than 64 KiB");
+  if (run.output_end.size() > kMaxSecretBytes) throw ConfigError(option + " printed more than 64 KiB");
   return std::move(run.output_end);
 }
 
@@ -66,7 +66,7 @@ std::string password_from_command(const std::string& command, Duration limit) {
   const std::lock_guard run_lock(run->mutex);
   if (run->password.empty() && run->failure.empty()) {
     try {
-      run->password = only_line(run_secret_command("password_command", command, limit));
+      run->password = require_single_line(run_secret_command("password_command", command, limit));
     } catch (const ConfigError& error) {
       run->failure = error.what();
     }

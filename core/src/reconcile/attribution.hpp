@@ -8,16 +8,16 @@
 namespace waybill::reconciling {
 
 /// What is known about one absent event.
-struct Evidence {
+struct AbsentEventEvidence {
   /// What the URL of the event's route, or of the requested subscription, says about where the event went.
   Reach reach{Reach::unknown};
   /// A subscription wants the event too, and the request does not say whether route or subscription is meant.
   bool has_route_and_subscription{false};
-  bool kind_has_arrived{false};    ///< The other side has another event of its kind.
-  bool route_has_arrived{false};   ///< The other side has another event of its route.
-  bool is_selected{false};         ///< The caller has said which events the other side gets, and this is one.
-  bool is_of_only_route{false};    ///< No compared event has another route.
-  bool is_named_by_number{false};  ///< The caller has asked for just this event.
+  bool same_kind_has_arrived{false};      ///< The other side has another event of its kind.
+  bool same_route_has_arrived{false};     ///< The other side has another event of its route.
+  bool is_selected_by_request{false};     ///< The caller has said which events the other side gets, and this is one.
+  bool is_on_only_compared_route{false};  ///< No compared event has another route.
+  bool is_named_by_number{false};         ///< The caller has asked for just this event.
 };
 
 enum class Attribution {
@@ -27,21 +27,22 @@ enum class Attribution {
   to_be_resent,  ///< It belongs here, and its destination leads here.
 };
 
-[[nodiscard]] constexpr Attribution attribute(const Evidence& known) noexcept {
+[[nodiscard]] constexpr Attribution attribute_absent_event(const AbsentEventEvidence& known) noexcept {
   using enum Attribution;
   // The route may have been changed a moment ago, so its URL alone does not justify filling an empty topic.
   if (known.reach == Reach::here)
-    return known.route_has_arrived || known.is_selected || known.is_named_by_number ? to_be_resent : missing;
+    return known.same_route_has_arrived || known.is_selected_by_request || known.is_named_by_number ? to_be_resent
+                                                                                                    : missing;
   if (known.reach == Reach::elsewhere) {
     // Its kind gets here all the same if the routes have changed, or through a mirror or a subscription.
-    if (!known.kind_has_arrived) return known.has_route_and_subscription ? uncertain : elsewhere;
-    return known.is_selected && !known.has_route_and_subscription ? missing : uncertain;
+    if (!known.same_kind_has_arrived) return known.has_route_and_subscription ? uncertain : elsewhere;
+    return known.is_selected_by_request && !known.has_route_and_subscription ? missing : uncertain;
   }
   if (known.has_route_and_subscription) return uncertain;
-  if (known.kind_has_arrived || known.is_named_by_number) return to_be_resent;
-  if (!known.is_selected) return uncertain;
-  if (known.route_has_arrived) return to_be_resent;
-  return known.is_of_only_route ? missing : uncertain;
+  if (known.same_kind_has_arrived || known.is_named_by_number) return to_be_resent;
+  if (!known.is_selected_by_request) return uncertain;
+  if (known.same_route_has_arrived) return to_be_resent;
+  return known.is_on_only_compared_route ? missing : uncertain;
 }
 
 }  // namespace waybill::reconciling

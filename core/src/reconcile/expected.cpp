@@ -21,7 +21,7 @@
 namespace waybill::reconciling {
 namespace {
 
-using PackedNumbers = std::array<std::int64_t, 10>;
+using SerializedIntegerFields = std::array<std::int64_t, 10>;
 
 detail::IEventWalk* event_walk_of(IEventRepository& store) { return dynamic_cast<detail::IEventWalk*>(store.care()); }
 
@@ -30,7 +30,7 @@ void for_each_event(IEventRepository& store, const EventFilter& filter, const st
     for (Event& event : events) visit(event);
   };
   if (detail::IEventWalk* table = event_walk_of(store)) return table->walk(filter, visit_all);
-  for (Page page{kEventsAtOnce, false, {}, false};;) {
+  for (Page page{kMaxEventsPerStatement, false, {}, false};;) {
     std::vector<Event> events = store.query(filter, page);
     if (events.empty()) return;
     page.after_id = events.back().id;
@@ -44,7 +44,7 @@ void for_each_event(IEventRepository& store, const EventFilter& filter, const st
 class UnwrittenDeliveries {
  public:
   explicit UnwrittenDeliveries(IEventRepository& store) {
-    for (const write_once::RecordName& name : write_once::record_names(store))
+    for (const write_once::DeliveryRecordName& name : write_once::record_names(store))
       for (const Completion& one : write_once::read_record(store, name))
         entries_.push_back({{one.id, one.fingerprint}, one.delivered});
     std::sort(entries_.begin(), entries_.end());
@@ -81,16 +81,16 @@ class ExpectedEventReader {
                       detail::ExternalSort& by_number)
       : store_(store), request_(request), paths_(paths), sorted_by_event_number_(by_number) {}
 
-  std::uint64_t read_routed() {
+  std::uint64_t read_events_of_routes() {
     const UnwrittenDeliveries unwritten(store_);
     for_each_event(store_, request_.search.filter, [&](Event& event) {
       unwritten.apply(event);
-      take(event);
+      add_if_expected(event);
     });
     return undelivered_count_;
   }
 
-  std::uint64_t read_subscribed() {
+  std::uint64_t read_events_of_subscription() {
     Search search{request_.search.filter, {}, request_.search.subscription};
     const Subscription subscription = require_subscription(store_, search.subscription);
     detail::ExternalSort ids;
@@ -98,23 +98,23 @@ class ExpectedEventReader {
       if (!event.archived)
         ids.add(std::to_string(event.id));
       else if (subscription.wants.wants_kind(event))
-        take(event);
+        add_if_expected(event);
     });
     const auto times = subscribed::delivery_times(store_, search.subscription);
     for (auto id = ids.next(); id;) {
       std::vector<std::int64_t>& part = search.filter.ids.emplace();
-      for (; id && part.size() < kEventsAtOnce; id = ids.next()) part.push_back(std::stoll(id->first));
-      admin::DeliveryAccess access(store_);
-      for (Event& event : admin::query_search(access, search, {part.size(), false, {}, false})) {
+      for (; id && part.size() < kMaxEventsPerStatement; id = ids.next()) part.push_back(std::stoll(id->first));
+      admin::SubscriptionDeliveries access(store_);
+      for (Event& event : admin::query_by_search_filter(access, search, {part.size(), false, {}, false})) {
         if (const auto time = times.find(event.id); time != times.end()) event.published_time = time->second;
-        take(event);
+        add_if_expected(event);
       }
     }
     return undelivered_count_;
   }
 
  private:
-  void take(const Event& event) {
+  void add_if_expected(const Event& event) {
     if (event.publish_status == Status::cancelled || !request_.search.passes(glance_at(event))) return;
     if (event.publish_status != Status::succeeded && !request_.include_undelivered) {
       ++undelivered_count_;
@@ -122,11 +122,11 @@ class ExpectedEventReader {
     }
     const Timestamp sent = sent_time(event);
     // A create_time in a zone east of the store's lies after the delivery.
-    const Expected one{{event.id, event.event_no, event.event_type, sent, event.archived},
-                       std::min(event.create_time, sent),
-                       paths_.of(event),
-                       event.topic.value_or("")};
-    sorted_by_event_number_.add(truncate_with_hash(event.event_no), one.packed());
+    const ExpectedEvent one{{event.id, event.event_no, event.event_type, sent, event.archived},
+                            std::min(event.create_time, sent),
+                            paths_.of(event),
+                            event.topic.value_or("")};
+    sorted_by_event_number_.add(truncate_with_hash(event.event_no), one.serialized());
   }
 
   IEventRepository& store_;
@@ -138,24 +138,24 @@ class ExpectedEventReader {
 
 }  // namespace
 
-std::string Expected::packed() const {
-  const PackedNumbers numbers{event.archived ? 0 : 1,
-                              event.id,
-                              event.time.value_or(Timestamp{}).time_since_epoch().count(),
-                              earliest.time_since_epoch().count(),
-                              std::ssize(event.event_no),
-                              std::ssize(topic),
-                              static_cast<std::int64_t>(path.kind),
-                              path.route,
-                              static_cast<std::int64_t>(path.reach),
-                              path.has_route_and_subscription ? 1 : 0};
+std::string ExpectedEvent::serialized() const {
+  const SerializedIntegerFields numbers{event.archived ? 0 : 1,
+                                        event.id,
+                                        event.time.value_or(Timestamp{}).time_since_epoch().count(),
+                                        earliest_arrival.time_since_epoch().count(),
+                                        std::ssize(event.event_no),
+                                        std::ssize(topic),
+                                        static_cast<std::int64_t>(path.kind),
+                                        path.route,
+                                        static_cast<std::int64_t>(path.reach),
+                                        path.has_route_and_subscription ? 1 : 0};
   std::string bytes(sizeof numbers, '\0');
   std::memcpy(bytes.data(), numbers.data(), sizeof numbers);
   return bytes.append(event.event_no).append(topic).append(event.event_type);
 }
 
-Expected Expected::unpacked(std::string_view bytes) {
-  PackedNumbers numbers{};
+ExpectedEvent ExpectedEvent::deserialized(std::string_view bytes) {
+  SerializedIntegerFields numbers{};
   std::memcpy(numbers.data(), bytes.data(), sizeof numbers);
   bytes.remove_prefix(sizeof numbers);
   const auto [is_live, id, sent, first, number_size, topic_size, kind, route, reach, has_route_and_subscription] =
@@ -165,20 +165,20 @@ Expected Expected::unpacked(std::string_view bytes) {
     bytes.remove_prefix(text.size());
     return text;
   };
-  Expected one{{.id = id, .event_no = cut(number_size), .archived = is_live == 0},
-               Timestamp{Duration{first}},
-               {static_cast<std::uint64_t>(kind), static_cast<std::uint32_t>(route), static_cast<Reach>(reach),
-                has_route_and_subscription != 0},
-               cut(topic_size)};
+  ExpectedEvent one{{.id = id, .event_no = cut(number_size), .archived = is_live == 0},
+                    Timestamp{Duration{first}},
+                    {static_cast<std::uint64_t>(kind), static_cast<std::uint32_t>(route), static_cast<Reach>(reach),
+                     has_route_and_subscription != 0},
+                    cut(topic_size)};
   one.event.event_type = bytes;
   if (sent > 0) one.event.time = Timestamp{Duration{sent}};
   return one;
 }
 
-std::uint64_t read_expected(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
-                            detail::ExternalSort& by_number) {
+std::uint64_t read_expected_events(IEventRepository& store, const ReconcileRequest& request, DeliveryPaths& paths,
+                                   detail::ExternalSort& by_number) {
   ExpectedEventReader reader(store, request, paths, by_number);
-  return request.search.subscription.empty() ? reader.read_routed() : reader.read_subscribed();
+  return request.search.subscription.empty() ? reader.read_events_of_routes() : reader.read_events_of_subscription();
 }
 
 // The stored position covers archived events as well as purged ones. A purge removes archived events by age, so it has

@@ -18,13 +18,13 @@ namespace {
 constexpr std::size_t kSortBufferBytes = std::size_t{1} << 20U;
 constexpr std::size_t kRunsPerMergeLevel = 12;
 
-[[noreturn]] void fail_to_sort(int code) {
+[[noreturn]] void throw_temporary_file_error(int code) {
   throw std::system_error(code, std::generic_category(), "can't sort in a temporary file (TMPDIR names its directory)");
 }
 
 std::FILE* open_unnamed_file() {
   if (std::FILE* file = open_temporary_stream()) return file;
-  fail_to_sort(errno);
+  throw_temporary_file_error(errno);
 }
 
 }  // namespace
@@ -33,23 +33,24 @@ std::FILE* open_unnamed_file() {
 class ExternalSort::Run {
  public:
   void write(const Entry& entry) {
-    const Sizes sizes{static_cast<std::uint32_t>(entry.first.size()), static_cast<std::uint32_t>(entry.second.size())};
+    const KeyAndValueSizes sizes{static_cast<std::uint32_t>(entry.first.size()),
+                                 static_cast<std::uint32_t>(entry.second.size())};
     put(sizes.data(), sizeof sizes);
     put(entry.first.data(), sizes[0]);
     put(entry.second.data(), sizes[1]);
-    ++unread_;
+    ++unread_entries_;
   }
 
   /// Ends the writing, and reads the first entry, which must exist.
   void rewind() {
-    if (std::fflush(file_.get()) != 0 || std::fseek(file_.get(), 0, SEEK_SET) != 0) fail_to_sort(errno);
+    if (std::fflush(file_.get()) != 0 || std::fseek(file_.get(), 0, SEEK_SET) != 0) throw_temporary_file_error(errno);
     advance();
   }
 
   bool advance() {
-    if (unread_ == 0) return false;
-    --unread_;
-    Sizes sizes{};
+    if (unread_entries_ == 0) return false;
+    --unread_entries_;
+    KeyAndValueSizes sizes{};
     get(sizes.data(), sizeof sizes);
     head = {std::string(sizes[0], '\0'), std::string(sizes[1], '\0')};
     get(head.first.data(), sizes[0]);
@@ -60,36 +61,37 @@ class ExternalSort::Run {
   Entry head;
 
  private:
-  using Sizes = std::array<std::uint32_t, 2>;
+  using KeyAndValueSizes = std::array<std::uint32_t, 2>;
 
   void put(const void* bytes, std::size_t size) {
-    if (std::fwrite(bytes, 1, size, file_.get()) != size) fail_to_sort(errno);
+    if (std::fwrite(bytes, 1, size, file_.get()) != size) throw_temporary_file_error(errno);
   }
   void get(void* bytes, std::size_t size) {
-    if (std::fread(bytes, 1, size, file_.get()) != size) fail_to_sort(EIO);
+    if (std::fread(bytes, 1, size, file_.get()) != size) throw_temporary_file_error(EIO);
   }
 
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_{open_unnamed_file(), std::fclose};
-  std::uint64_t unread_{0};
+  std::uint64_t unread_entries_{0};
 };
 
 ExternalSort::ExternalSort() = default;
 ExternalSort::~ExternalSort() = default;
 
 void ExternalSort::add(std::string key, std::string value) {
-  if (bytes_ >= kSortBufferBytes) spill();
-  bytes_ += sizeof(Entry) + key.size() + value.size();
+  if (buffered_bytes_ >= kSortBufferBytes) spill();
+  buffered_bytes_ += sizeof(Entry) + key.size() + value.size();
   buffer_.emplace_back(std::move(key), std::move(value));
 }
 
 std::optional<ExternalSort::Entry> ExternalSort::next() {
-  if (!reading_) {
-    if (!levels_.empty()) spill();
-    reading_.emplace();
-    for (Runs& level : levels_) std::move(level.begin(), level.end(), std::back_inserter(*reading_));
+  if (!runs_being_read_) {
+    if (!runs_by_merge_level_.empty()) spill();
+    runs_being_read_.emplace();
+    for (Runs& level : runs_by_merge_level_)
+      std::move(level.begin(), level.end(), std::back_inserter(*runs_being_read_));
     std::sort(buffer_.rbegin(), buffer_.rend());
   }
-  if (buffer_.empty()) return take_smallest(*reading_);
+  if (buffer_.empty()) return take_smallest(*runs_being_read_);
   Entry entry = std::move(buffer_.back());
   buffer_.pop_back();
   return entry;
@@ -100,10 +102,11 @@ void ExternalSort::spill() {
   auto run = std::make_unique<Run>();
   for (const Entry& entry : buffer_) run->write(entry);
   buffer_.clear();
-  bytes_ = 0;
+  buffered_bytes_ = 0;
   for (std::size_t height = 0;; ++height) {
     run->rewind();
-    Runs& level = height < levels_.size() ? levels_[height] : levels_.emplace_back();
+    Runs& level =
+        height < runs_by_merge_level_.size() ? runs_by_merge_level_[height] : runs_by_merge_level_.emplace_back();
     level.push_back(std::move(run));
     if (level.size() < kRunsPerMergeLevel) return;
     run = std::make_unique<Run>();

@@ -21,7 +21,7 @@ namespace {
 
 /// The clocks of the producer, the store and the other side may differ by so much.
 constexpr std::chrono::minutes kClockTolerance{5};
-constexpr std::size_t kMostExamples = 5;
+constexpr std::size_t kMaxUncertainKindExamples = 5;
 
 void check_request(const ReconcileRequest& request) {
   const EventFilter& filter = request.search.filter;
@@ -34,13 +34,13 @@ void check_request(const ReconcileRequest& request) {
 }
 
 // One run of reconcile(). It counts each expected event in exactly one category of the result.
-class Comparison {
+class ReconciliationRun {
  public:
-  Comparison(IEventRepository& store, IArrivals& arrivals, const ReconcileRequest& request)
+  ReconciliationRun(IEventRepository& store, IArrivals& arrivals, const ReconcileRequest& request)
       : store_(store), arrivals_(arrivals), request_(request), subscription_(request.search.subscription) {}
 
   Reconciliation run() {
-    look_up();
+    look_up_expected_events();
     classify_absent_events(coverage());
     const bool is_purged = account_for_purge();
     if (result_.arrived == 0) explain_no_arrival();
@@ -52,13 +52,13 @@ class Comparison {
   }
 
  private:
-  void look_up() {
+  void look_up_expected_events() {
     detail::ExternalSort expected;
-    result_.undelivered = read_expected(store_, request_, paths_, expected);
+    result_.undelivered = read_expected_events(store_, request_, paths_, expected);
     for (auto entry = expected.next(); entry;) {
       std::vector<std::string> numbers;
       std::vector<std::string> events;
-      while (entry && numbers.size() < kEventsAtOnce) {
+      while (entry && numbers.size() < kMaxEventsPerStatement) {
         numbers.push_back(entry->first);
         events.push_back(std::move(entry->second));
         // An event that was archived during the walk was read twice.
@@ -66,10 +66,10 @@ class Comparison {
       }
       const std::vector<bool> found = arrivals_.contains(numbers);
       for (std::size_t at = 0; at < numbers.size(); ++at) {
-        const Expected one = Expected::unpacked(events[at]);
+        const ExpectedEvent one = ExpectedEvent::deserialized(events[at]);
         if (found.at(at)) {
           ++result_.arrived;
-          paths_.note_arrival(one.path);
+          paths_.record_arrival(one.path);
         } else {
           absent_events_.add(detail::hex_digits(static_cast<std::uint64_t>(one.event.id)), events[at]);
         }
@@ -92,15 +92,16 @@ class Comparison {
     std::uint64_t forgotten = 0;
     std::uint64_t unattributed = 0;
     while (const auto entry = absent_events_.next()) {
-      const Expected one = Expected::unpacked(entry->second);
-      const Attribution attribution = attribute(paths_.evidence_for(one.path));
+      const ExpectedEvent one = ExpectedEvent::deserialized(entry->second);
+      const Attribution attribution = attribute_absent_event(paths_.evidence_for(one.path));
       if (attribution == Attribution::elsewhere)
         ++result_.elsewhere;
       else if (one.event.time && request_.grace > Duration{0} && *one.event.time > start_ - request_.grace)
         ++result_.too_recent;
       else if (one.event.archived && !subscription_.empty())
         ++unattributed;
-      else if (known.complete_from && std::max(one.earliest, Timestamp{}) - kClockTolerance < *known.complete_from)
+      else if (known.complete_from &&
+               std::max(one.earliest_arrival, Timestamp{}) - kClockTolerance < *known.complete_from)
         ++forgotten;
       else if (attribution == Attribution::uncertain)
         count_uncertain(one);
@@ -109,47 +110,50 @@ class Comparison {
     }
     resend_batch();
     result_.too_old = forgotten + unattributed;
-    note(forgotten, " can't be judged: " + known.reason);
-    note(unattributed, " can't be judged: the archive does not record which subscriptions got an event");
-    note(result_.elsewhere, " not expected: the URL of the route or subscription names another place");
+    add_note_with_count(forgotten, " can't be judged: " + known.reason);
+    add_note_with_count(unattributed, " can't be judged: the archive does not record which subscriptions got an event");
+    add_note_with_count(result_.elsewhere, " not expected: the URL of the route or subscription names another place");
     explain_uncertain();
     if (!request_.send_again) return;
-    note(unproven_count_,
-         " not sent again: no arrival shows that the destination leads to this side. If you know that it does, use " +
-             std::string{subscription_.empty() ? "`waybill send --again`" : "`waybill replay`"});
-    note(archived_count_, " not sent again: the archive's events can't be sent");
-    note(result_.missing - archived_count_ - unproven_count_ - result_.sent_again,
-         " not sent again: " +
-             (resend_refusal_reason_.empty() ? "changed meanwhile, or no longer wanted" : resend_refusal_reason_));
+    add_note_with_count(
+        unsafe_to_resend_count_,
+        " not sent again: no arrival shows that the destination leads to this side. If you know that it does, use " +
+            std::string{subscription_.empty() ? "`waybill send --again`" : "`waybill replay`"});
+    add_note_with_count(missing_archived_count_, " not sent again: the archive's events can't be sent");
+    add_note_with_count(result_.missing - missing_archived_count_ - unsafe_to_resend_count_ - result_.sent_again,
+                        " not sent again: " + (resend_refusal_reason_.empty() ? "changed meanwhile, or no longer wanted"
+                                                                              : resend_refusal_reason_));
   }
 
-  void count_uncertain(const Expected& one) {
+  void count_uncertain(const ExpectedEvent& one) {
     ++result_.uncertain;
     if (one.path.has_route_and_subscription)
       ++uncertain_route_or_subscription_count_;
-    else if (uncertain_kinds_.size() < kMostExamples)
-      uncertain_kinds_.insert(printable_line(one.event.event_type + (one.topic.empty() ? "" : " in " + one.topic)));
+    else if (uncertain_kind_examples_.size() < kMaxUncertainKindExamples)
+      uncertain_kind_examples_.insert(
+          printable_line(one.event.event_type + (one.topic.empty() ? "" : " in " + one.topic)));
   }
 
   void explain_uncertain() {
     std::string kinds;
-    for (const std::string& kind : uncertain_kinds_) kinds.append(kinds.empty() ? "" : ", ").append(kind);
-    note(result_.uncertain - uncertain_route_or_subscription_count_,
-         " can't be judged: nothing shows that this side gets events such as " + kinds +
-             "; select those that it gets with --route, --topic or --type");
-    note(uncertain_route_or_subscription_count_,
-         " can't be judged: a route and a subscription both take them; name the one that leads to this side with "
-         "--route or --subscription");
+    for (const std::string& kind : uncertain_kind_examples_) kinds.append(kinds.empty() ? "" : ", ").append(kind);
+    add_note_with_count(result_.uncertain - uncertain_route_or_subscription_count_,
+                        " can't be judged: nothing shows that this side gets events such as " + kinds +
+                            "; select those that it gets with --route, --topic or --type");
+    add_note_with_count(
+        uncertain_route_or_subscription_count_,
+        " can't be judged: a route and a subscription both take them; name the one that leads to this side with "
+        "--route or --subscription");
   }
 
   void report_missing(const MissingEvent& event, bool may_be_resent) {
     ++result_.missing;
     if (request_.on_missing) request_.on_missing(event);
-    if (event.archived) ++archived_count_;
-    if (!event.archived && !may_be_resent) ++unproven_count_;
+    if (event.archived) ++missing_archived_count_;
+    if (!event.archived && !may_be_resent) ++unsafe_to_resend_count_;
     if (!request_.send_again || event.archived || !may_be_resent || !resend_refusal_reason_.empty()) return;
     resend_batch_.emplace(event.id, event.event_no);
-    if (resend_batch_.size() == kEventsAtOnce) resend_batch();
+    if (resend_batch_.size() == kMaxEventsPerStatement) resend_batch();
   }
 
   void resend_batch() {
@@ -178,7 +182,7 @@ class Comparison {
     Stats stats;
     if (IStoreMaintenance* maintenance = store_.care(); maintenance == nullptr || !maintenance->read_counters(stats)) {
       stats = store_.stats({});
-      note(stats.archived, " not compared: this store's archive can't be listed");
+      add_note_with_count(stats.archived, " not compared: this store's archive can't be listed");
     }
     result_.purged = stats.purged;
     if (stats.purged == 0) return false;
@@ -204,7 +208,7 @@ class Comparison {
       result_.notes.emplace_back("nothing was judged: no event matches");
   }
 
-  void note(std::uint64_t events, const std::string& text) {
+  void add_note_with_count(std::uint64_t events, const std::string& text) {
     if (events > 0) result_.notes.push_back(counted(events, "event") + text);
   }
 
@@ -217,13 +221,13 @@ class Comparison {
   detail::ExternalSort absent_events_;
   std::set<std::pair<std::int64_t, std::string>> resend_batch_;  ///< These ids and numbers are about to be sent again.
   // The number of missing events that are in the archive.
-  std::uint64_t archived_count_{0};
+  std::uint64_t missing_archived_count_{0};
   // The number of other missing events that must not be sent again.
-  std::uint64_t unproven_count_{0};
+  std::uint64_t unsafe_to_resend_count_{0};
   // The number of uncertain events that a subscription wants too.
   std::uint64_t uncertain_route_or_subscription_count_{0};
   // Examples of the kinds of the other uncertain events.
-  std::set<std::string> uncertain_kinds_;
+  std::set<std::string> uncertain_kind_examples_;
   std::string resend_refusal_reason_;  ///< Why the store sends nothing again.
   Reconciliation result_;
 };
@@ -240,7 +244,7 @@ std::string_view to_string(Reconciliation::Verdict verdict) noexcept {
 
 Reconciliation reconcile(IEventRepository& store, IArrivals& arrivals, const ReconcileRequest& request) {
   reconciling::check_request(request);
-  return reconciling::Comparison(store, arrivals, request).run();
+  return reconciling::ReconciliationRun(store, arrivals, request).run();
 }
 
 }  // namespace waybill

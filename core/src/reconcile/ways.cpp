@@ -16,7 +16,7 @@ namespace waybill::reconciling {
 namespace {
 
 /// This bounds the memory where each aggregate has its own topic. Further kinds count as if none had arrived.
-constexpr std::size_t kMostKinds = 100'000;
+constexpr std::size_t kMaxEventKindsRemembered = 100'000;
 
 }  // namespace
 
@@ -62,20 +62,20 @@ DeliveryPath DeliveryPaths::of(const Event& event) {
   return path;
 }
 
-void DeliveryPaths::note_arrival(const DeliveryPath& path) {
-  arrived_routes_.insert(path.route);
-  if (arrived_kinds_.size() < kMostKinds) arrived_kinds_.insert(path.kind);
+void DeliveryPaths::record_arrival(const DeliveryPath& path) {
+  routes_with_arrivals_.insert(path.route);
+  if (arrived_event_kind_hashes_.size() < kMaxEventKindsRemembered) arrived_event_kind_hashes_.insert(path.kind);
 }
 
-Evidence DeliveryPaths::evidence_for(const DeliveryPath& path) const {
+AbsentEventEvidence DeliveryPaths::evidence_for(const DeliveryPath& path) const {
   const Search& search = request_.search;
   return {.reach = path.reach,
           .has_route_and_subscription = path.has_route_and_subscription,
-          .kind_has_arrived = arrived_kinds_.contains(path.kind),
-          .route_has_arrived = arrived_routes_.contains(path.route),
-          .is_selected = search.filter.topic || search.filter.event_type || !search.tests.empty() ||
-                         !search.subscription.empty() || request_.include_undelivered,
-          .is_of_only_route = compared_routes_.size() == 1,
+          .same_kind_has_arrived = arrived_event_kind_hashes_.contains(path.kind),
+          .same_route_has_arrived = routes_with_arrivals_.contains(path.route),
+          .is_selected_by_request = search.filter.topic || search.filter.event_type || !search.tests.empty() ||
+                                    !search.subscription.empty() || request_.include_undelivered,
+          .is_on_only_compared_route = compared_routes_.size() == 1,
           .is_named_by_number = search.filter.event_no.has_value()};
 }
 

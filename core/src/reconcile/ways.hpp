@@ -19,16 +19,16 @@ struct DeliveryPath {
 };
 
 /// Finds the path of each compared event, and remembers the routes and kinds of the events that have arrived. From
-/// these it makes the Evidence about an absent event. Thread-confined.
+/// these it makes the evidence about an absent event. Thread-confined.
 class DeliveryPaths {
  public:
   DeliveryPaths(IEventRepository& store, const IArrivals& arrivals, const ReconcileRequest& request);
 
   /// Call it for each event that is compared.
   [[nodiscard]] DeliveryPath of(const Event& event);
-  void note_arrival(const DeliveryPath& path);
+  void record_arrival(const DeliveryPath& path);
   /// Call it after the last arrival.
-  [[nodiscard]] Evidence evidence_for(const DeliveryPath& path) const;
+  [[nodiscard]] AbsentEventEvidence evidence_for(const DeliveryPath& path) const;
 
  private:
   struct Destination {
@@ -47,8 +47,8 @@ class DeliveryPaths {
   /// there.
   bool has_direct_destination_{false};
   std::set<std::uint32_t> compared_routes_;
-  std::set<std::uint32_t> arrived_routes_;
-  std::unordered_set<std::uint64_t> arrived_kinds_;
+  std::set<std::uint32_t> routes_with_arrivals_;
+  std::unordered_set<std::uint64_t> arrived_event_kind_hashes_;
 };
 
 }  // namespace waybill::reconciling

@@ -33,14 +33,14 @@ Timestamp AgeLimit::age_start_of(const Event& event, Timestamp now) const {
       trusted_start(std::max(event.create_time, event.next_retry_time.value_or(event.create_time)), time_zone_margin_);
   if (const auto found = age_starts_by_id_.find(event.id); found != age_starts_by_id_.end()) {
     const RememberedAgeStart& known = found->second;
-    if (known.created == event.create_time && known.published == event.published_time &&
-        known.failures <= event.retry_count && event.fail_reason != kOlderThanMaxAge)
+    if (known.event_create_time == event.create_time && known.event_published_time == event.published_time &&
+        known.failed_attempts <= event.retry_count && event.fail_reason != kOlderThanMaxAge)
       start = std::min(start, trusted_start(known.start, Duration{0}));
   }
   return start;
 }
 
-void AgeLimit::note(const Event& event, const Settlement& settlement, Timestamp now) {
+void AgeLimit::record_settlement(const Event& event, const Settlement& settlement, Timestamp now) {
   if (settlement.command != Command::release && !settlement.next_retry_time) {
     age_starts_by_id_.erase(event.id);
     return;

@@ -28,15 +28,15 @@ class AgeLimit {
   /// Returns how old the claimed event is at least.
   [[nodiscard]] Duration age_of(const Event& event, Timestamp now) const;
   /// Call it with each settlement of an event that has a limit.
-  void note(const Event& event, const Settlement& settlement, Timestamp now);
+  void record_settlement(const Event& event, const Settlement& settlement, Timestamp now);
 
  private:
   struct RememberedAgeStart {
     Timestamp start;
     // These tell another event with the same id, and one that an operator has retried or sent again.
-    Timestamp created;
-    std::optional<Timestamp> published;
-    std::int32_t failures;
+    Timestamp event_create_time;
+    std::optional<Timestamp> event_published_time;
+    std::int32_t failed_attempts;
   };
 
   [[nodiscard]] Timestamp age_start_of(const Event& event, Timestamp now) const;

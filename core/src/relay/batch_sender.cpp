@@ -14,7 +14,7 @@ namespace {
 /// Returns how many of the unsent events the next batch may have: twice as many as were answered in this one. It does
 /// not get all, because a transport may encode or send all that it is given. If the transport left events unsent
 /// although nothing failed, it would do so again, so the result is 0.
-std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
+std::size_t next_batch_size(std::span<const Outcome> outcomes) {
   std::size_t answered = 0;
   bool has_failed = false;
   for (const Outcome& outcome : outcomes) {
@@ -28,11 +28,11 @@ std::size_t size_of_next_round(std::span<const Outcome> outcomes) {
 }  // namespace
 
 void BatchSender::advance(IWindow& /*window*/, Duration /*wait*/) {
-  const std::vector<BegunEvent*> batch = window_.begin_together();
+  const std::vector<BegunEvent*> batch = window_.begin_batch();
   if (batch.empty()) return;
   std::vector<Outcome> outcomes = send_batch(batch, batch.front()->budget);
-  const std::size_t next = size_of_next_round(outcomes);
-  window_.end_together(batch, std::move(outcomes), next);
+  const std::size_t next = next_batch_size(outcomes);
+  window_.end_batch(batch, std::move(outcomes), next);
 }
 
 // After a batch has made the transport throw, its events are sent one by one, so that only the event that causes the

@@ -7,10 +7,10 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kMostCountedEndpoints = 1000;  // With more endpoints than this, all counts start again.
-constexpr std::size_t kReasonInWarning = 300;
+constexpr std::size_t kMaxEndpointsWithDeadCount = 1000;  // With more endpoints than this, all counts start again.
+constexpr std::size_t kMaxReasonBytesInWarning = 300;
 
-bool is_worth_a_warning(std::size_t run) {
+bool is_streak_worth_a_warning(std::size_t run) {
   while (run > 0 && run % 10 == 0) run /= 10;
   return run == 5;
 }
@@ -18,24 +18,24 @@ bool is_worth_a_warning(std::size_t run) {
 }  // namespace
 
 void DeathRuns::delivered(const Event& event) {
-  of_route_ = 0;
-  if (!by_endpoint_.empty()) by_endpoint_.erase(Endpoint::of(fields_, event));
+  route_dead_streak_ = 0;
+  if (!dead_streak_by_endpoint_.empty()) dead_streak_by_endpoint_.erase(Endpoint::of(fields_, event));
 }
 
 std::string DeathRuns::died(const Event& event, const Outcome& outcome) {
   const auto warning = [&](std::size_t run, const std::string& where) {
     return std::to_string(run) + " events in a row are dead" + where + " (" +
-           utf8::for_message(outcome.reason, kReasonInWarning) + ")";
+           utf8::for_message(outcome.reason, kMaxReasonBytesInWarning) + ")";
   };
-  ++of_route_;
+  ++route_dead_streak_;
   if (outcome.endpoint.any()) {
-    if (by_endpoint_.size() >= kMostCountedEndpoints) by_endpoint_.clear();
+    if (dead_streak_by_endpoint_.size() >= kMaxEndpointsWithDeadCount) dead_streak_by_endpoint_.clear();
     fields_ = outcome.endpoint;
     const Endpoint endpoint = Endpoint::of(fields_, event);
-    const std::size_t run = ++by_endpoint_[endpoint];
-    if (is_worth_a_warning(run)) return warning(run, " at " + endpoint.name(fields_));
+    const std::size_t run = ++dead_streak_by_endpoint_[endpoint];
+    if (is_streak_worth_a_warning(run)) return warning(run, " at " + endpoint.name(fields_));
   }
-  return is_worth_a_warning(of_route_) ? warning(of_route_, "") : std::string{};
+  return is_streak_worth_a_warning(route_dead_streak_) ? warning(route_dead_streak_, "") : std::string{};
 }
 
 }  // namespace waybill

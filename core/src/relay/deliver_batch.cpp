@@ -14,7 +14,7 @@ namespace {
 
 /// A batch begins no further event after this many failures such as timeouts in a row (a 429 is not counted). The
 /// relay's flow control can't stop it, because it sees the outcomes only when the whole batch has ended.
-constexpr int kMostAmbiguousFailures = 16;
+constexpr int kMaxAmbiguousFailuresInARow = 16;
 
 /// Gives each delivery what is left of the batch's time, and begins none for an endpoint that is unavailable.
 class BatchDeadlineSender final : public ForwardingSender {
@@ -38,31 +38,31 @@ class BatchDeadlineSender final : public ForwardingSender {
     return limited(next);
   }
   [[nodiscard]] bool is_endpoint_unavailable(const Event& event) const {
-    return is_down_ || ambiguous_failures_ >= kMostAmbiguousFailures ||
-           (!unavailable_endpoints_.empty() && unavailable_endpoints_.contains(Endpoint::of(fields_, event)));
+    return is_destination_down_ || ambiguous_failure_streak_ >= kMaxAmbiguousFailuresInARow ||
+           (!unavailable_endpoints_.empty() && unavailable_endpoints_.contains(Endpoint::of(endpoint_fields_, event)));
   }
   void record_endpoint_outcome(const Event& event, const Outcome& outcome) {
-    if (outcome.endpoint.any()) fields_ = outcome.endpoint;
+    if (outcome.endpoint.any()) endpoint_fields_ = outcome.endpoint;
     if (costs_attempt_unless_down(outcome)) {
-      ++ambiguous_failures_;
+      ++ambiguous_failure_streak_;
     } else if (outcome.kind == Outcome::Kind::unavailable) {
-      is_down_ = is_down_ || !outcome.endpoint.any();
-      unavailable_endpoints_.insert(Endpoint::of(fields_, event));
+      is_destination_down_ = is_destination_down_ || !outcome.endpoint.any();
+      unavailable_endpoints_.insert(Endpoint::of(endpoint_fields_, event));
     } else if (outcome.kind != Outcome::Kind::not_attempted) {
-      ambiguous_failures_ = 0;
-      answering_endpoints_.insert(Endpoint::of(fields_, event));
+      ambiguous_failure_streak_ = 0;
+      answering_endpoints_.insert(Endpoint::of(endpoint_fields_, event));
     }
   }
   BegunEvent* begin_follower(BegunEvent& last) override { return limited(ForwardingSender::begin_follower(last)); }
   BegunEvent* limited(BegunEvent* delivery) {
     if (delivery == nullptr) return nullptr;
     delivery->budget = std::max(Duration{0}, batch_deadline_ - steady_time());
-    if (has_ended_any_ && delivery->budget < timeout_) deliveries_with_short_timeout_.insert(delivery);
+    if (has_any_delivery_ended_ && delivery->budget < timeout_) deliveries_with_short_timeout_.insert(delivery);
     return delivery;
   }
   // An event that fails only because earlier ones have used up the time gets another chance as the first of a batch.
   void end(BegunEvent& delivery, Outcome outcome) override {
-    has_ended_any_ = true;
+    has_any_delivery_ended_ = true;
     if (outcome.kind == Outcome::Kind::retry && !outcome.retry_after &&
         deliveries_with_short_timeout_.contains(&delivery) && steady_time() >= batch_deadline_ - delivery.budget / 50)
       outcome = Outcome::not_attempted("the batch's time was up");
@@ -72,14 +72,14 @@ class BatchDeadlineSender final : public ForwardingSender {
 
   Duration batch_deadline_;
   Duration timeout_;
-  bool has_ended_any_{false};
+  bool has_any_delivery_ended_{false};
   std::set<const BegunEvent*>
       deliveries_with_short_timeout_;  ///< The deliveries that got less time than the transport's timeout.
-  EndpointFields fields_{shared_by()};
+  EndpointFields endpoint_fields_{shared_by()};
   std::set<Endpoint> unavailable_endpoints_;  ///< The endpoints that were found unavailable.
   std::set<Endpoint> answering_endpoints_;
-  bool is_down_{false};
-  int ambiguous_failures_{0};
+  bool is_destination_down_{false};
+  int ambiguous_failure_streak_{0};
 };
 
 }  // namespace
@@ -89,15 +89,15 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
   const Duration end = steady_time() + budget;
   Window window(steady_time, nullptr);
   window.set_slots(sender.slots());
-  window.lend(events, {.begin_until = end - shortest_try(timeout, budget) + Duration{1}});
+  window.add_borrowed(events, {.start_deadline = end - shortest_try(timeout, budget) + Duration{1}});
   BatchDeadlineSender limited(sender, end, timeout);
   try {
     do {
       limited.advance(window, kInterruptLook);
       // The sender may have no free slot to ask for, while others that it shares them with hang.
       if (is_delivery_paused()) window.give_back();
-      (void)window.give_back_late();
-    } while (window.end_turn().goes_on);
+      (void)window.release_overdue_events();
+    } while (window.end_send_round().has_events_left);
   } catch (...) {
     sender.abandon();
     throw;

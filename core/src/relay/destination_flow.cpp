@@ -14,12 +14,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t kMostEndpoints = 10'000;
-constexpr std::size_t kEndpointsShown = 20;
+constexpr std::size_t kMaxTrackedEndpoints = 10'000;
+constexpr std::size_t kMaxEndpointsInStatus = 20;
 /// When this many different endpoints fail with no delivery in between, the destination as a whole is in trouble.
-constexpr std::size_t kFailingEndpointsOfOutage = 16;
+constexpr std::size_t kMinFailingEndpointsForOutage = 16;
 constexpr Duration kSlowEndpointThreshold = 1s;
-constexpr Duration kSlowEndpointLasts = 30s;
+constexpr Duration kSlowEndpointMarkDuration = 30s;
 /// The state of an endpoint that has had no event for this long is reset, unless other relays may be probing it.
 constexpr Duration kForgetIdleEndpointAfter = 10min;
 
@@ -31,9 +31,9 @@ FailureUnit FailureUnit::of(const Event& event, const Outcome& outcome) {
   return {fields, Endpoint::of(fields, event)};
 }
 
-void DestinationFlow::set_fields(EndpointFields fields) {
+void DestinationFlow::set_endpoint_fields(EndpointFields fields) {
   if (!fields.any() || std::exchange(endpoint_fields_, fields) == fields) return;
-  troubled_endpoints_.clear();
+  unhealthy_endpoints_.clear();
   endpoints_.clear();
 }
 
@@ -47,29 +47,30 @@ FlowControl& DestinationFlow::flow_control_for(const Event& event, const Outcome
   return own != nullptr ? *own : whole_destination_;
 }
 
-DestinationFlow::Entries::value_type* DestinationFlow::entry_of(const Endpoint& endpoint) {
+DestinationFlow::EndpointStates::value_type* DestinationFlow::find_or_add_endpoint(const Endpoint& endpoint) {
   if (const auto found = endpoints_.find(endpoint); found != endpoints_.end()) return &*found;
-  if (troubled_endpoints_.size() == kMostEndpoints) return nullptr;
-  if (endpoints_.size() - troubled_endpoints_.size() == kMostEndpoints)
-    std::erase_if(endpoints_, [](const auto& one) { return !one.second.is_listed; });
+  if (unhealthy_endpoints_.size() == kMaxTrackedEndpoints) return nullptr;
+  if (endpoints_.size() - unhealthy_endpoints_.size() == kMaxTrackedEndpoints)
+    std::erase_if(endpoints_, [](const auto& one) { return !one.second.is_in_unhealthy_list; });
   return &*endpoints_.try_emplace(endpoint).first;
 }
 
-void DestinationFlow::mark_troubled(Entries::value_type& one) {
-  if (!std::exchange(one.second.is_listed, true)) troubled_endpoints_.push_back(&one);
+void DestinationFlow::mark_unhealthy(EndpointStates::value_type& one) {
+  if (!std::exchange(one.second.is_in_unhealthy_list, true)) unhealthy_endpoints_.push_back(&one);
 }
 
 FlowControl* DestinationFlow::open(const FailureUnit& unit) {
   if (!unit.fields.any()) return &whole_destination_;
-  if (!endpoint_fields_.any()) set_fields(unit.fields);
-  Entries::value_type* const one = unit.fields == endpoint_fields_ ? entry_of(unit.endpoint) : nullptr;
+  if (!endpoint_fields_.any()) set_endpoint_fields(unit.fields);
+  EndpointStates::value_type* const one =
+      unit.fields == endpoint_fields_ ? find_or_add_endpoint(unit.endpoint) : nullptr;
   if (one == nullptr) return nullptr;
-  mark_troubled(*one);
+  mark_unhealthy(*one);
   return &one->second.flow;
 }
 
-void DestinationFlow::record(const Event& event, const Outcome& outcome, const Try& tried, std::size_t load, Moment now,
-                             const FlowSettings& settings, std::optional<FailureWeight> weight) {
+void DestinationFlow::record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
+                             SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
   const bool is_delivered = outcome.kind == Outcome::Kind::delivered;
   const bool is_unavailable = outcome.kind == Outcome::Kind::unavailable;
   const EndpointFields named =
@@ -78,26 +79,26 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const T
     if (FlowControl* const own = find(event)) own->cancel(tried);
     return whole_destination_.cancel(tried);
   }
-  set_fields(named);
+  set_endpoint_fields(named);
   bool is_new_trouble = !is_delivered;
   if (auto* const one = endpoint_fields_.any() && (is_delivered || named.any())
-                            ? entry_of(Endpoint::of(endpoint_fields_, event))
+                            ? find_or_add_endpoint(Endpoint::of(endpoint_fields_, event))
                             : nullptr) {
-    Entry& entry = one->second;
+    EndpointState& entry = one->second;
     const bool was_down = entry.flow.down_since().has_value();
     is_new_trouble = !entry.flow.has_failed_last();
     entry.flow.record(event, outcome, {tried.begun, load, tried.slots, tried.is_paced}, now, settings, weight);
     is_new_trouble = is_new_trouble && entry.flow.has_failed_last();
     entry.last_outcome_at = now.time;
     if (!is_delivered) entry.error = outcome.reason;
-    if (now.time - tried.begun.time >= kSlowEndpointThreshold) entry.slow_until = now.time + kSlowEndpointLasts;
+    if (now.time - tried.begun.time >= kSlowEndpointThreshold) entry.slow_until = now.time + kSlowEndpointMarkDuration;
     if (!was_down && entry.flow.down_since() && !unavailable_since_) unavailable_since_ = now.time;
-    if (!entry.flow.is_healthy_and_unlimited() || now.time < entry.slow_until) mark_troubled(*one);
+    if (!entry.flow.is_healthy_and_unlimited() || now.time < entry.slow_until) mark_unhealthy(*one);
   } else if (FlowControl* const own = find(event)) {
     own->cancel(tried);
   }
   newly_failing_endpoints_ = is_delivered ? 0 : newly_failing_endpoints_ + (is_new_trouble ? 1 : 0);
-  has_failed_ = has_failed_ || !is_delivered;
+  has_any_delivery_failed_ = has_any_delivery_failed_ || !is_delivered;
   if (!is_unavailable) unavailable_since_.reset();
 
   if (!is_unavailable || !named.any())
@@ -106,75 +107,81 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const T
   if (!outcome.maybe_all) return whole_destination_.note_answer(tried, now);
   // An endpoint that is known to be unreachable is not held against the whole destination again. Its event keeps its
   // place in the queue, and so would be every probe of the destination.
-  if (newly_failing_endpoints_ < kFailingEndpointsOfOutage || !(is_new_trouble || outcome.in_doubt)) return;
+  if (newly_failing_endpoints_ < kMinFailingEndpointsForOutage || !(is_new_trouble || outcome.in_doubt)) return;
   Outcome silence = Outcome::unavailable({});
   silence.in_doubt = true;
   whole_destination_.record(event, silence, tried, now, settings, weight);
 }
 
 FlowSettings DestinationFlow::settings_for_whole_destination(FlowSettings settings) const noexcept {
-  if (endpoint_fields_.any() && newly_failing_endpoints_ < kFailingEndpointsOfOutage)
+  if (endpoint_fields_.any() && newly_failing_endpoints_ < kMinFailingEndpointsForOutage)
     settings.probing.while_failing = false;
   return settings;
 }
 
-bool DestinationFlow::gives_way(Timestamp now, const FlowSettings& settings) const {
-  const auto gives_way = [&](const auto* one) { return one->second.flow.gives_way(now, settings); };
-  return whole_destination_.gives_way(now, settings_for_whole_destination(settings)) ||
+bool DestinationFlow::yields_to_other_relays(Timestamp now, const FlowSettings& settings) const {
+  const auto yields_to_other_relays = [&](const auto* one) {
+    return one->second.flow.yields_to_other_relays(now, settings);
+  };
+  return whole_destination_.yields_to_other_relays(now, settings_for_whole_destination(settings)) ||
          (newly_failing_endpoints_ > 0 &&
-          std::any_of(troubled_endpoints_.begin(), troubled_endpoints_.end(), gives_way));
+          std::any_of(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end(), yields_to_other_relays));
 }
 
 void DestinationFlow::note_claim(Timestamp now, const FlowSettings& settings) {
   whole_destination_.note_claim(now, settings_for_whole_destination(settings));
-  for (auto* const one : troubled_endpoints_) one->second.flow.note_claim(now, settings);
+  for (auto* const one : unhealthy_endpoints_) one->second.flow.note_claim(now, settings);
 }
 
 void DestinationFlow::try_now(Timestamp now) {
   whole_destination_.try_now(now);
-  for (auto* const one : troubled_endpoints_) one->second.flow.try_now(now);
+  for (auto* const one : unhealthy_endpoints_) one->second.flow.try_now(now);
   ++eased_limit_count_;
 }
 
-std::shared_ptr<const EndpointLimits> DestinationFlow::limit_endpoints(std::size_t batch, const WindowUse& use,
-                                                                       Timestamp now) {
+std::shared_ptr<const EndpointLimits> DestinationFlow::endpoint_limits_for_claim(std::size_t batch,
+                                                                                 const WindowOccupancy& use,
+                                                                                 Timestamp now) {
   for (const auto& [endpoint, held] : use.endpoints)
-    if (auto* const one = use.share != 0 && held.longest >= kSlowEndpointThreshold ? entry_of(endpoint) : nullptr) {
-      one->second.slow_until = now + kSlowEndpointLasts;
-      mark_troubled(*one);
+    if (auto* const one = use.slow_endpoint_limit != 0 && held.longest_in_flight >= kSlowEndpointThreshold
+                              ? find_or_add_endpoint(endpoint)
+                              : nullptr) {
+      one->second.slow_until = now + kSlowEndpointMarkDuration;
+      mark_unhealthy(*one);
     }
   EndpointLimits limits{endpoint_fields_, {}, std::max<std::size_t>(1, batch / 4)};
-  std::erase_if(troubled_endpoints_, [&](Entries::value_type* one) {
-    Entry& entry = one->second;
+  std::erase_if(unhealthy_endpoints_, [&](EndpointStates::value_type* one) {
+    EndpointState& entry = one->second;
     const FlowControl& flow = entry.flow;
     if (!flow.is_healthy_and_unlimited() && !flow.run() &&
         now - std::max(entry.last_outcome_at, flow.next_try({})) > kForgetIdleEndpointAfter)
       entry.flow = {};
     // At its concurrency, as many again may wait for a slot.
-    std::size_t most = std::min({flow.most_events(now), flow.starts_allowed_within(use.ahead),
-                                 flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),
-                                 use.share != 0 && now < entry.slow_until ? use.share : kUnlimited});
+    std::size_t most =
+        std::min({flow.claim_limit(now), flow.starts_allowed_within(use.prefetch_horizon),
+                  flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),
+                  use.slow_endpoint_limit != 0 && now < entry.slow_until ? use.slow_endpoint_limit : kUnlimited});
     const auto held = use.endpoints.find(one->first);
     if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.events);
     if (most != kUnlimited) limits.most.emplace(one->first, most);
     // A probe is no recovery: a store that searched its backlog anew for each probe would never get to the end of it.
-    if (std::exchange(entry.last_limit, most) < most && !flow.is_probed()) ++eased_limit_count_;
-    entry.is_listed = !flow.is_healthy_and_unlimited() || now < entry.slow_until || entry.is_reported_down ||
-                      entry.is_reported_failing;
-    return !entry.is_listed;
+    if (std::exchange(entry.last_claim_limit, most) < most && !flow.is_probing()) ++eased_limit_count_;
+    entry.is_in_unhealthy_list = !flow.is_healthy_and_unlimited() || now < entry.slow_until || entry.is_reported_down ||
+                                 entry.is_reported_failing;
+    return !entry.is_in_unhealthy_list;
   });
   limits.recoveries = eased_limit_count_;
   return limits.most.empty() ? nullptr : std::make_shared<const EndpointLimits>(std::move(limits));
 }
 
 // Limits make a claim more costly for the store, so retries get no fixed share until something has failed.
-std::shared_ptr<const RetryLimits> DestinationFlow::limit_retries(const WindowUse& use, Timestamp now,
-                                                                  const FlowSettings& settings) {
-  RetryLimits limits{whole_destination_.most_retries(now, settings_for_whole_destination(settings)), endpoint_fields_};
-  if (has_failed_ && use.slots != kUnlimited)
+std::shared_ptr<const RetryLimits> DestinationFlow::retry_limits_for_claim(const WindowOccupancy& use, Timestamp now,
+                                                                           const FlowSettings& settings) {
+  RetryLimits limits{whole_destination_.retry_limit(now, settings_for_whole_destination(settings)), endpoint_fields_};
+  if (has_any_delivery_failed_ && use.slots != kUnlimited)
     limits.all = std::min(limits.all, whole_destination_.take_retry_allowance(use.slots, use.retries));
-  for (const auto* const one : troubled_endpoints_)
-    if (const std::size_t most = one->second.flow.most_retries(now, settings); most != kUnlimited)
+  for (const auto* const one : unhealthy_endpoints_)
+    if (const std::size_t most = one->second.flow.retry_limit(now, settings); most != kUnlimited)
       limits.most.emplace(one->first, most);
   if (limits.all == kUnlimited && limits.most.empty()) return nullptr;
   return std::make_shared<const RetryLimits>(std::move(limits));
@@ -184,16 +191,17 @@ std::optional<Timestamp> DestinationFlow::next_probe(Timestamp now, const FlowSe
   std::optional<Timestamp> next;
   const auto consider = [&](const FlowControl& flow, const FlowSettings& own) {
     for (const std::optional<Timestamp>& time :
-         {std::optional(flow.pause_end()), flow.next_round(now, own), flow.down_expires_at()})
+         {std::optional(flow.pause_end()), flow.next_retries_at(now, own), flow.down_expires_at()})
       if (time > now) next = std::min(next.value_or(*time), *time);
   };
   consider(whole_destination_, settings_for_whole_destination(settings));
-  for (const auto* const one : troubled_endpoints_) consider(one->second.flow, settings);
+  for (const auto* const one : unhealthy_endpoints_) consider(one->second.flow, settings);
   return next;
 }
 
-PausedEndpoint DestinationFlow::as_paused_endpoint(const Entries::value_type& one, const FlowSettings& settings) const {
-  const Entry& entry = one.second;
+PausedEndpoint DestinationFlow::as_paused_endpoint(const EndpointStates::value_type& one,
+                                                   const FlowSettings& settings) const {
+  const EndpointState& entry = one.second;
   return {one.first.name(endpoint_fields_),
           entry.flow.down_since().value_or(entry.last_outcome_at) - settings.clock_offset,
           entry.flow.next_try(settings) - settings.clock_offset, entry.error};
@@ -201,8 +209,8 @@ PausedEndpoint DestinationFlow::as_paused_endpoint(const Entries::value_type& on
 
 // Without a preset, only the whole is called failing.
 void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSettings& settings) {
-  for (auto* const one : troubled_endpoints_) {
-    Entry& entry = one->second;
+  for (auto* const one : unhealthy_endpoints_) {
+    EndpointState& entry = one->second;
     const bool is_down = entry.flow.down_since().has_value();
     if (std::exchange(entry.is_reported_down, is_down) != is_down) {
       if (is_down) news.paused.push_back(as_paused_endpoint(*one, settings));
@@ -219,13 +227,14 @@ void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSet
 
 void DestinationFlow::describe(DestinationState& state, const FlowSettings& settings) const {
   const Duration offset = settings.clock_offset;
-  whole_destination_.add_limits({}, state.limits);
-  std::vector<const Entries::value_type*> sorted(troubled_endpoints_.begin(), troubled_endpoints_.end());
+  whole_destination_.report_limits({}, state.limits);
+  std::vector<const EndpointStates::value_type*> sorted(unhealthy_endpoints_.begin(), unhealthy_endpoints_.end());
   std::sort(sorted.begin(), sorted.end(), [](const auto* a, const auto* b) { return a->first < b->first; });
   Timestamp next = Timestamp::max();
   for (const auto* const one : sorted) {
     const FlowControl& flow = one->second.flow;
-    if (state.limits.size() < kEndpointsShown) flow.add_limits(one->first.name(endpoint_fields_), state.limits);
+    if (state.limits.size() < kMaxEndpointsInStatus)
+      flow.report_limits(one->first.name(endpoint_fields_), state.limits);
     if (flow.is_failing() && (settings.probing.while_failing || settings.probing.in_proportion) &&
         !whole_destination_.is_failing() &&
         flow.run()->since - offset < state.failing_since.value_or(Timestamp::max())) {
@@ -233,7 +242,8 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
       state.failing_endpoint = one->first.name(endpoint_fields_);
     }
     if (!flow.down_since()) continue;
-    if (++state.endpoints_paused <= kEndpointsShown) state.endpoints.push_back(as_paused_endpoint(*one, settings));
+    if (++state.endpoints_paused <= kMaxEndpointsInStatus)
+      state.endpoints.push_back(as_paused_endpoint(*one, settings));
     next = std::min(next, flow.next_try(settings));
   }
   if (whole_destination_.is_failing()) state.failing_since = whole_destination_.run()->since - offset;
@@ -247,7 +257,7 @@ void DestinationFlow::describe(DestinationState& state, const FlowSettings& sett
 
 void DestinationFlow::for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const {
   visit({}, whole_destination_);
-  for (const auto* const one : troubled_endpoints_) visit({endpoint_fields_, one->first}, one->second.flow);
+  for (const auto* const one : unhealthy_endpoints_) visit({endpoint_fields_, one->first}, one->second.flow);
 }
 
 }  // namespace waybill

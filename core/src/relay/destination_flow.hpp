@@ -10,16 +10,17 @@
 namespace waybill {
 
 /// What a window already holds when it makes a claim. The limits for the claim take that into account.
-struct WindowUse {
-  struct OfEndpoint {
+struct WindowOccupancy {
+  struct EndpointOccupancy {
     std::size_t events{0};
-    Duration longest{0};  ///< The longest time for which one of them has been under way.
+    Duration longest_in_flight{0};  ///< The longest time for which one of them has been under way.
   };
   std::size_t slots{kUnlimited};
   std::size_t retries{0};
-  Duration ahead{0};     ///< The window claims the work for this much time in advance.
-  std::size_t share{0};  ///< The most events that the window may hold for one slow endpoint; 0 for no limit.
-  std::map<Endpoint, OfEndpoint> endpoints{};
+  Duration prefetch_horizon{0};  ///< The window claims the work for this much time in advance.
+  std::size_t slow_endpoint_limit{
+      0};  ///< The most events that the window may hold for one slow endpoint; 0 for no limit.
+  std::map<Endpoint, EndpointOccupancy> endpoints{};
 };
 
 /// Passes each outcome to the FlowControl objects that it concerns, and combines their limits for a claim.
@@ -42,58 +43,60 @@ class DestinationFlow {
   /// Returns the unit's FlowControl, and creates it if needed. Returns nullptr if too many endpoints are in trouble, or
   /// if the unit was recorded for an earlier URL of the route.
   [[nodiscard]] FlowControl* open(const FailureUnit& unit);
-  void set_fields(EndpointFields fields);
+  void set_endpoint_fields(EndpointFields fields);
 
   /// Records one outcome. `load` is the number of deliveries that were under way to the event's endpoint when it began.
-  void record(const Event& event, const Outcome& outcome, const Try& tried, std::size_t load, Moment now,
-              const FlowSettings& settings, std::optional<FailureWeight> weight = {});
+  void record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
+              SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight = {});
   void note_claim(Timestamp now, const FlowSettings& settings);
   void try_now(Timestamp now);
 
   /// These two return the limits for the next claim, or nullptr if there are none.
-  [[nodiscard]] std::shared_ptr<const EndpointLimits> limit_endpoints(std::size_t batch, const WindowUse& use,
-                                                                      Timestamp now);
-  [[nodiscard]] std::shared_ptr<const RetryLimits> limit_retries(const WindowUse& use, Timestamp now,
-                                                                 const FlowSettings& settings);
+  [[nodiscard]] std::shared_ptr<const EndpointLimits> endpoint_limits_for_claim(std::size_t batch,
+                                                                                const WindowOccupancy& use,
+                                                                                Timestamp now);
+  [[nodiscard]] std::shared_ptr<const RetryLimits> retry_limits_for_claim(const WindowOccupancy& use, Timestamp now,
+                                                                          const FlowSettings& settings);
   /// Returns the settings as they hold for the whole.
   [[nodiscard]] FlowSettings settings_for_whole_destination(FlowSettings settings) const noexcept;
   /// As in FlowControl. An endpoint's trouble counts only while no other has delivered since it began.
-  [[nodiscard]] bool gives_way(Timestamp now, const FlowSettings& settings) const;
+  [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const;
   /// Returns the next time at which a claim may take more, or has a condition to end.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now, const FlowSettings& settings) const;
 
   /// Adds to `news` the endpoints that have gone down, begun to fail or recovered since the last call.
   void report_changes(EndpointBreakers::News& news, const FlowSettings& settings);
   void describe(DestinationState& state, const FlowSettings& settings) const;
-  /// Calls `visit` for the whole destination, and for each endpoint in `troubled_endpoints_`.
+  /// Calls `visit` for the whole destination, and for each endpoint in `unhealthy_endpoints_`.
   void for_each(const std::function<void(const FailureUnit&, const FlowControl&)>& visit) const;
-  [[nodiscard]] bool has_trouble_at_endpoints() const noexcept { return !troubled_endpoints_.empty(); }
+  [[nodiscard]] bool has_unhealthy_endpoints() const noexcept { return !unhealthy_endpoints_.empty(); }
 
  private:
-  struct Entry {
+  struct EndpointState {
     FlowControl flow{};
     std::string error{};
     Timestamp last_outcome_at{};  ///< The time of its last outcome.
     Timestamp slow_until{};
-    std::size_t last_limit{kUnlimited};  ///< Its limit in the last claim.
-    bool is_listed{false};               ///< It is in `troubled_endpoints_`.
+    std::size_t last_claim_limit{kUnlimited};  ///< Its limit in the last claim.
+    bool is_in_unhealthy_list{false};          ///< It is in `unhealthy_endpoints_`.
     bool is_reported_down{false};
     bool is_reported_failing{false};
   };
-  using Entries = std::map<Endpoint, Entry>;
+  using EndpointStates = std::map<Endpoint, EndpointState>;
 
-  [[nodiscard]] Entries::value_type* entry_of(const Endpoint& endpoint);
-  void mark_troubled(Entries::value_type& one);
-  [[nodiscard]] PausedEndpoint as_paused_endpoint(const Entries::value_type& one, const FlowSettings& settings) const;
+  [[nodiscard]] EndpointStates::value_type* find_or_add_endpoint(const Endpoint& endpoint);
+  void mark_unhealthy(EndpointStates::value_type& one);
+  [[nodiscard]] PausedEndpoint as_paused_endpoint(const EndpointStates::value_type& one,
+                                                  const FlowSettings& settings) const;
 
   FlowControl whole_destination_;
   EndpointFields endpoint_fields_;
-  Entries endpoints_;
+  EndpointStates endpoints_;
   /// The endpoints that fail, are limited or are slow. Claims and views visit only these.
-  std::vector<Entries::value_type*> troubled_endpoints_;
+  std::vector<EndpointStates::value_type*> unhealthy_endpoints_;
   std::size_t newly_failing_endpoints_{
       0};  ///< The number of endpoints that have begun to fail since the last delivery to any.
-  bool has_failed_{false};
+  bool has_any_delivery_failed_{false};
   std::uint64_t eased_limit_count_{
       0};  ///< Rises when a limit is eased, so that the store reconsiders events that it skipped.
   /// When an endpoint went down, if all outcomes since then were `unavailable`.

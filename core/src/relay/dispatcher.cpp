@@ -32,11 +32,11 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
                        ITelemetry& telemetry, LogSink log, Clock store_clock, const StoreTraits& store)
     : routes_(std::move(routes)),
       options_(std::move(options)),
-      claim_size_bound_(static_cast<double>(options_.claim.limit)),
+      adaptive_claim_limit_(static_cast<double>(options_.claim.limit)),
       random_(std::move(random)),
       log_(std::move(log)),
       store_clock_(std::move(store_clock)),
-      default_attempts_(store.default_attempts) {
+      store_default_max_attempts_(store.default_attempts) {
   require(!routes_.empty(), "a relay needs at least one destination");
   require(options_.claim.limit > 0, "the batch must be at least 1");
   require(!options_.claim.owner.empty(), "the relay needs an owner name");
@@ -56,27 +56,29 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   const auto has_transport = [](const Route& route) { return route.transport != nullptr; };
   const auto own = std::find_if(routes_.begin(), routes_.end(), has_transport);
   const bool is_of_subscription = !store_clock_;
-  is_async_ =
+  delivers_on_other_thread_ =
       is_of_subscription || (options_.on_work && std::count_if(routes_.begin(), routes_.end(), has_transport) == 1 &&
                              (options_.overlap || own->transport->window_sender() != nullptr));
-  options_.overlap = options_.overlap && is_async_ && !is_of_subscription;
-  const RouteWindow::Setting setting{
-      options_, stop_, log_, is_async_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
-      is_async_ && options_.on_outcomes};
+  options_.overlap = options_.overlap && delivers_on_other_thread_ && !is_of_subscription;
+  const RouteWindow::Dependencies setting{
+      options_, stop_, log_,
+      delivers_on_other_thread_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
+      delivers_on_other_thread_ && options_.on_outcomes};
   for (Route& route : routes_) {
     // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
     if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kFiveAttemptRetryPolicy);
-    judges_.emplace_back(route, judges_.size(),
-                         Judge::Setting{options_, random_, telemetry, log_, store.holds_retries});
+    outcome_settlers_.emplace_back(
+        route, outcome_settlers_.size(),
+        OutcomeSettler::Dependencies{options_, random_, telemetry, log_, store.holds_retries});
     RouteWindow& window = windows_.emplace_back(route, setting);
-    if (route.transport || is_of_subscription) own_windows_.push_back(&window);
+    if (route.transport || is_of_subscription) windows_with_transport_.push_back(&window);
     if (route.transport && !is_of_subscription) window.find_sender();
   }
 }
 
 std::size_t Dispatcher::held() {
   std::size_t sum = 0;
-  for (RouteWindow* const one : own_windows_) sum += one->window().load().held();
+  for (RouteWindow* const one : windows_with_transport_) sum += one->window().load().held();
   return sum;
 }
 
@@ -98,17 +100,18 @@ void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
 Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
-  claim_size_bound_ = std::clamp(claim_size_bound_, 1.0, 2 * static_cast<double>(options_.claim.limit));
-  if (claim_size_bound_ < static_cast<double>(request.limit))
-    request.limit = static_cast<std::size_t>(claim_size_bound_);
+  adaptive_claim_limit_ = std::clamp(adaptive_claim_limit_, 1.0, 2 * static_cast<double>(options_.claim.limit));
+  if (adaptive_claim_limit_ < static_cast<double>(request.limit))
+    request.limit = static_cast<std::size_t>(adaptive_claim_limit_);
   request.routes.clear();
   request.probe = true;
-  was_delivery_forbidden_ = stop_.is_held();
+  was_delivery_forbidden_ = stop_.is_delivery_suspended();
   observe_store_clock(now);
   for (std::size_t at = 0; at < routes_.size(); ++at) {
     const Route& route = routes_[at];
-    const RouteWindow::Room room =
-        route.transport && !is_stopping() && !was_delivery_forbidden_ ? windows_[at].room() : RouteWindow::Room{};
+    const RouteWindow::ClaimCapacity room = route.transport && !is_stopping() && !was_delivery_forbidden_
+                                                ? windows_[at].room()
+                                                : RouteWindow::ClaimCapacity{};
     if (route.transport) passes[at] = windows_[at].admit(std::min(request.limit, room.events), now);
     if (passes[at].is_single()) request.limit = 1;
     const bool takes = passes[at].events() > 0;
@@ -127,7 +130,7 @@ std::string_view Dispatcher::name_of(std::size_t route) const {
 
 // With order by aggregate, an event that follows one for another route must wait until that one is settled, so the rest
 // of its aggregate is released for a later claim.
-std::vector<std::vector<Event>> Dispatcher::split_by_route(std::vector<Event> claimed, Outcomes& done) {
+std::vector<std::vector<Event>> Dispatcher::split_by_route(std::vector<Event> claimed, PendingSettlements& done) {
   const std::size_t nowhere = routes_.size();
   std::vector<std::vector<Event>> by_route(routes_.size());
   if (routes_.size() == 1 && routes_.front().pattern == RoutePattern{}) {
@@ -149,7 +152,7 @@ std::vector<std::vector<Event>> Dispatcher::split_by_route(std::vector<Event> cl
   return by_route;
 }
 
-bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, Outcomes& done) {
+bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, PendingSettlements& done) {
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::size_t count = claimed.size();
   std::vector<std::vector<Event>> by_route = split_by_route(std::move(claimed), done);
@@ -174,8 +177,8 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     raise_attempt_limits(routes_[at], events);
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
-    if (is_async_) continue;
-    while (needs_delivery) needs_delivery = windows_[at].deliver(Duration{0}).goes_on;
+    if (delivers_on_other_thread_) continue;
+    while (needs_delivery) needs_delivery = windows_[at].deliver(Duration{0}).has_events_left;
     collect_from(at, now = store_clock_(), done);
   }
   return needs_delivery;
@@ -187,7 +190,8 @@ void Dispatcher::observe_store_clock(Timestamp now) {
 
 // The event is rejected and cancelled in one step, as with `cancel_dead`. That counts an attempt, which is how
 // subscriptions tell that only the route has given up.
-void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done) {
+void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now,
+                                PendingSettlements& done) {
   const std::optional<Duration> max_age = routes_[route].max_age;
   if (!max_age || !age_limit_) return;
   observe_store_clock(now);
@@ -196,7 +200,7 @@ void Dispatcher::cancel_too_old(std::size_t route, std::vector<Event>& events, T
     done.add({token_of(event), Command::reject, {}, std::string(kOlderThanMaxAge), true, routes_[route].name}, route,
              event.event_type);
     done.origins.back().is_too_old = true;
-    ages.note(event, done.settlements.back(), now);
+    ages.record_settlement(event, done.settlements.back(), now);
     return true;
   });
 }
@@ -206,7 +210,8 @@ void Dispatcher::raise_attempt_limits(const Route& route, std::vector<Event>& ev
   const std::int32_t attempts = route.retry.attempts();
   for (Event& event : events)
     if (event.max_retry_count < attempts &&
-        std::find(default_attempts_.begin(), default_attempts_.end(), event.max_retry_count) != default_attempts_.end())
+        std::find(store_default_max_attempts_.begin(), store_default_max_attempts_.end(), event.max_retry_count) !=
+            store_default_max_attempts_.end())
       event.max_retry_count = attempts;
 }
 
@@ -215,54 +220,55 @@ void Dispatcher::raise_attempt_limits(const Route& route, std::vector<Event>& ev
 bool Dispatcher::must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route, std::size_t claimed,
                                                  Passes& passes, Timestamp now) {
   for (std::size_t at = 0; at < routes_.size(); ++at)
-    if (std::any_of(by_route[at].begin(), by_route[at].end(), is_suspect)) {
+    if (std::any_of(by_route[at].begin(), by_route[at].end(), is_crash_suspect)) {
       const bool has_gate = routes_[at].gate->isolate(passes[at], now);
       return !windows_[at].make_room_for_crash_suspect() || !has_gate || claimed > 1;
     }
   return false;
 }
 
-void Dispatcher::release(const Event& event, Outcomes& done) {
+void Dispatcher::release(const Event& event, PendingSettlements& done) {
   done.release(event);
-  --claim_size_bound_;
+  --adaptive_claim_limit_;
 }
 
-void Dispatcher::collect(Timestamp now, Outcomes& done) {
+void Dispatcher::collect(Timestamp now, PendingSettlements& done) {
   for (std::size_t at = 0; at < routes_.size(); ++at) collect_from(at, now, done);
 }
 
-void Dispatcher::collect_from(std::size_t route, Timestamp now, Outcomes& done) {
+void Dispatcher::collect_from(std::size_t route, Timestamp now, PendingSettlements& done) {
   const std::size_t count = windows_[route].window().load().ended;
   if (count == 0) return;
   const Timestamp zero = now - windows_[route].window().time();
   done.settlements.reserve(done.settlements.size() + count);
   done.origins.reserve(done.origins.size() + count);
   for (EndedEvents& ended : windows_[route].window().take_ended()) {
-    for (const Outcome& outcome : ended.outcomes) claim_size_bound_ += is_untried(outcome) ? -1 : 0.5;
+    for (const Outcome& outcome : ended.outcomes) adaptive_claim_limit_ += is_untried(outcome) ? -1 : 0.5;
     const std::size_t first = done.settlements.size();
-    judges_[route].judge(ended, zero, done);
+    outcome_settlers_[route].settle_outcomes(ended, zero, done);
     if (!age_limit_ || !routes_[route].max_age) continue;
     for (std::size_t at = 0; at < ended.events.size(); ++at)
-      age_limit_->note(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended);
+      age_limit_->record_settlement(ended.events[at], done.settlements[first + at], zero + ended.times[at].ended);
   }
 }
 
 bool Dispatcher::deliver(Duration wait) {
-  if (!is_async_) return false;
-  const Window::Turn turn = route_window().deliver(wait);
+  if (!delivers_on_other_thread_) return false;
+  const Window::SendRoundResult turn = route_window().deliver(wait);
   if (turn.must_wake_worker && options_.on_outcomes) options_.on_outcomes();
-  return turn.goes_on;
+  return turn.has_events_left;
 }
 
 std::optional<Duration> Dispatcher::step_due_in() {
-  const std::optional<Duration> due = is_async_ ? route_window().next_step() : std::nullopt;
+  const std::optional<Duration> due = delivers_on_other_thread_ ? route_window().next_step_time() : std::nullopt;
   return due ? std::optional(std::max(Duration{0}, *due - options_.stopwatch())) : std::nullopt;
 }
 
-void Dispatcher::expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const {
+void Dispatcher::expire(const ExpiredLease& lease, Timestamp now, PendingSettlements& done) const {
   const std::size_t route = first_match(routes_, lease.publish_channel, lease.topic);
-  Settlement settlement{lease.token, Command::expire, now, std::string(kLeaseExpired),
-                        cancels_dead(options_, route < routes_.size() ? &routes_[route] : nullptr, lease.event_type)};
+  Settlement settlement{
+      lease.token, Command::expire, now, std::string(kLeaseExpired),
+      cancels_dead_event(options_, route < routes_.size() ? &routes_[route] : nullptr, lease.event_type)};
   if (std::int64_t{lease.retry_count} + 1 >= lease.max_retry_count) settlement.next_retry_time.reset();
   done.add(std::move(settlement), route, lease.event_type);
 }

@@ -37,28 +37,28 @@ class Dispatcher {
   [[nodiscard]] Passes admit(ClaimRequest& request, Timestamp now);
   /// Takes the events of a claim, of which there must be at least one. `done` must be empty, and gets a settlement for
   /// each event that has ended by the return. Returns whether the caller must have deliver() called.
-  [[nodiscard]] bool take(std::vector<Event> claimed, Passes passes, Timestamp now, Outcomes& done);
+  [[nodiscard]] bool take(std::vector<Event> claimed, Passes passes, Timestamp now, PendingSettlements& done);
 
   /// Returns the windows of the routes that have a transport. A subscription has exactly one, which is route_window().
-  [[nodiscard]] std::span<RouteWindow* const> windows() noexcept { return own_windows_; }
-  [[nodiscard]] RouteWindow& route_window() noexcept { return *own_windows_.front(); }
+  [[nodiscard]] std::span<RouteWindow* const> windows() noexcept { return windows_with_transport_; }
+  [[nodiscard]] RouteWindow& route_window() noexcept { return *windows_with_transport_.front(); }
   /// Returns how many events the windows hold.
   [[nodiscard]] std::size_t held();
   /// Adds a settlement for each event that has ended.
-  void collect(Timestamp now, Outcomes& done);
+  void collect(Timestamp now, PendingSettlements& done);
   // As in Relay.
   [[nodiscard]] bool deliver(Duration wait);
   [[nodiscard]] std::optional<Duration> step_due_in();
 
   /// Counts an attempt against an event whose lease has run out, so that one which crashes its relay ends up dead. If
   /// it has attempts left it is due at once, so that a crash costs no more than one lease.
-  void expire(const ExpiredLease& lease, Timestamp now, Outcomes& done) const;
+  void expire(const ExpiredLease& lease, Timestamp now, PendingSettlements& done) const;
   /// Notes in `result` whether a destination is gone for good, and when a blocked one may be tried again.
   void set_next_due(StepResult& result, Timestamp now);
   /// No further event is begun.
   void request_stop() noexcept { stop_.forbids_new_deliveries = true; }
   /// Transports are also asked to end what they have begun.
-  void interrupt() noexcept { stop_.interrupts = stop_.forbids_new_deliveries = true; }
+  void interrupt() noexcept { stop_.aborts_deliveries = stop_.forbids_new_deliveries = true; }
   [[nodiscard]] bool is_stopping() const noexcept { return stop_.forbids_new_deliveries; }
 
   [[nodiscard]] const std::vector<Route>& routes() const noexcept { return routes_; }
@@ -66,37 +66,37 @@ class Dispatcher {
   [[nodiscard]] std::string_view name_of(std::size_t route) const;
 
  private:
-  [[nodiscard]] std::vector<std::vector<Event>> split_by_route(std::vector<Event> claimed, Outcomes& done);
-  void release(const Event& event, Outcomes& done);
+  [[nodiscard]] std::vector<std::vector<Event>> split_by_route(std::vector<Event> claimed, PendingSettlements& done);
+  void release(const Event& event, PendingSettlements& done);
   void observe_store_clock(Timestamp now);
   /// Takes out the events that are older than the route's max_age, and cancels them.
-  void cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, Outcomes& done);
+  void cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, PendingSettlements& done);
   /// Returns whether the whole claim must be released unsent, because one of its events may crash the relay (see
   /// is_suspect()) and would not be delivered alone.
   [[nodiscard]] bool must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route,
                                                      std::size_t claimed, Passes& passes, Timestamp now);
   /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.
   void raise_attempt_limits(const Route& route, std::vector<Event>& events) const;
-  void collect_from(std::size_t route, Timestamp now, Outcomes& done);
+  void collect_from(std::size_t route, Timestamp now, PendingSettlements& done);
 
   std::vector<Route> routes_;
   RelayOptions options_;
   /// An upper bound on the size of the next claim. An event that is claimed and then released unsent costs two writes
   /// for nothing, and the next claim would often do the same. So each such event lowers the bound by 1, and each event
   /// that is sent raises it by a half. In the long run, at most a third of the claimed events are wasted.
-  double claim_size_bound_;
+  double adaptive_claim_limit_;
   std::function<double()> random_;
   LogSink log_;
   Clock store_clock_;
-  std::vector<std::int32_t> default_attempts_;  ///< See StoreTraits.
-  std::optional<AgeLimit> age_limit_;           ///< It is set if a route has a max_age.
+  std::vector<std::int32_t> store_default_max_attempts_;  ///< See StoreTraits.
+  std::optional<AgeLimit> age_limit_;                     ///< It is set if a route has a max_age.
   StopRequest stop_;
-  bool was_delivery_forbidden_{false};     ///< RelayOptions::may_deliver has forbidden the last claim.
-  std::deque<Judge> judges_;               ///< There is one for each route.
-  std::deque<RouteWindow> windows_;        ///< There is one for each route.
-  std::vector<RouteWindow*> own_windows_;  ///< See windows().
-  bool is_async_{false};                   ///< Another thread runs the sender.
-  std::size_t first_route_rotation_{0};    ///< Rises with each claim, and picks the route that goes first.
+  bool was_delivery_forbidden_{false};                ///< RelayOptions::may_deliver has forbidden the last claim.
+  std::deque<OutcomeSettler> outcome_settlers_;       ///< There is one for each route.
+  std::deque<RouteWindow> windows_;                   ///< There is one for each route.
+  std::vector<RouteWindow*> windows_with_transport_;  ///< See windows().
+  bool delivers_on_other_thread_{false};              ///< Another thread runs the sender.
+  std::size_t first_route_rotation_{0};               ///< Rises with each claim, and picks the route that goes first.
 };
 
 }  // namespace waybill

@@ -15,7 +15,7 @@ inline constexpr std::string_view kFiveAttemptRetryPolicy = "10s,10m,6h,3d";
 
 /// Returns whether the event may be what crashes its relays, so that it must be delivered alone. One crash is no reason
 /// to suspect a whole batch, unless the next would make its events dead.
-[[nodiscard]] inline bool is_suspect(const Event& event) noexcept {
+[[nodiscard]] inline bool is_crash_suspect(const Event& event) noexcept {
   return event.retry_count > 0 && (event.retry_count > 1 || event.max_retry_count <= 2) &&
          event.fail_reason == kLeaseExpired;
 }

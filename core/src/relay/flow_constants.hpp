@@ -19,17 +19,17 @@ using namespace std::chrono_literals;
 inline constexpr std::size_t kLongFailureStreak = 16;
 /// A gap in an endpoint's deliveries is no outage unless it lasts this long. So an endpoint that has delivered within
 /// this time is not marked as down for one ambiguous failure.
-inline constexpr Duration kShortestOutage = 1s;
+inline constexpr Duration kMinOutageDuration = 1s;
 /// A pause is the trouble so far divided by this, so it lengthens an outage by a fifth at most.
 inline constexpr int kOutageToPauseRatio = 5;
-inline constexpr Duration kLongestRetryAfter = 24h;  ///< A daily quota asks for no more, and a wrong date does.
+inline constexpr Duration kMaxHonoredRetryAfter = 24h;  ///< A daily quota asks for no more, and a wrong date does.
 /// The number of retries that are sent after each pause. It is above 1, so that a few bad events can't keep the good
 /// ones waiting.
-inline constexpr std::size_t kRetriesPerRound = 5;
+inline constexpr std::size_t kRetriesAfterEachPause = 5;
 /// One customer's refused events may stand in front of all others. Rounds that grow so fast pass 300 of them in three
 /// pauses, while a receiver that refuses everything gets no more than the largest round after each.
-inline constexpr std::size_t kRoundGrowth = 4;
-inline constexpr std::size_t kLargestRound = 1000;
+inline constexpr std::size_t kProbeBatchGrowth = 4;
+inline constexpr std::size_t kMaxProbeBatchSize = 1000;
 /// Without a preset, an event that may be refused through its own fault is deferred after its third probe, its ninth,
 /// and so on, so that another event gets to be the probe.
 inline constexpr unsigned kProbesBeforeDeferral = 3;
@@ -37,60 +37,61 @@ inline constexpr unsigned kProbesBeforeDeferral = 3;
 inline constexpr std::size_t kRampEndClaimSize = 1024;
 /// If a probe has been due for this long, there is probably no event to send as one. The time allows for relays that
 /// share a store and take turns.
-inline constexpr Duration kProbeIsOverdue = 2s;
+inline constexpr Duration kProbeOverdueAfter = 2s;
 /// Without an event to probe with, the condition `down` ends this long after a probe was due. An alert would otherwise
 /// never end.
-inline constexpr Duration kDownExpiresAfter = 20s;
+inline constexpr Duration kDownStateTimeout = 20s;
 /// A probe that hangs keeps other events out for no longer than this.
-inline constexpr Duration kLongestProbe = std::chrono::minutes{1};
+inline constexpr Duration kMaxProbeDuration = std::chrono::minutes{1};
 
 // Attempts.
 
 /// An event that has lost this many attempts counts as proven bad. At a receiver that fails one request in five, only
 /// one good event in 3,000 fails so often.
-inline constexpr std::int32_t kAttemptsThatProveBad = 5;
+inline constexpr std::int32_t kPoisonEventAttempts = 5;
 /// An event that is refused while others arrive waits longer each time, as under the presets' retry policy.
 inline constexpr double kRefusedWaitGrowthFactor = 1.5;
-inline constexpr Duration kLongestRefusedWait = 5min;
+inline constexpr Duration kMaxRefusedEventDelay = 5min;
 /// The most refused events that are remembered for one endpoint. They take about 6 MB.
 inline constexpr std::size_t kMaxRememberedRefusals = 100'000;
 /// The longest retry delay after a failure that cost no attempt, under a policy without `attempts`. The first delay of
 /// such a policy may be minutes, and an event must be available as a probe sooner.
-inline constexpr Duration kLongestFreeDelay = 5s;
+inline constexpr Duration kMaxUnchargedRetryDelay = 5s;
 
 // Limits.
 
 /// Overload multiplies a limit by this factor, as in TCP CUBIC. Halving would leave a quarter of the capacity unused.
-inline constexpr double kDecreaseFactor = 0.7;
+inline constexpr double kLimitCutFactor = 0.7;
 /// Each answer raises the concurrency by this fraction.
-inline constexpr double kGrowthOfConcurrency = 0.02;
+inline constexpr double kConcurrencyGrowthPerAnswer = 0.02;
 /// The concurrency rises by at least this much, or a slow receiver would stay at one request at a time for minutes.
 inline constexpr double kMinConcurrencyIncrease = 0.1;
 /// Each answer adds this many deliveries a second to the rate, within the two fractions below. A low rate thus grows
 /// faster in proportion than a high one, so relays that share a limit end up with equal parts of it.
-inline constexpr double kGrowthOfRate = 0.75;
-inline constexpr double kLeastGrowth = 0.01;
-inline constexpr double kMostGrowth = 0.035;
+inline constexpr double kRateGainPerAnswer = 0.75;
+inline constexpr double kMinRateGrowth = 0.01;
+inline constexpr double kMaxRateGrowth = 0.035;
 /// The most that a limit grows in one round trip, as a fraction. The receiver's reaction to a higher limit is only seen
 /// a round trip later, so the limit must not run away meanwhile.
-inline constexpr double kGrowthOfRound = 0.3;
+inline constexpr double kMaxLimitGrowthPerRoundTrip = 0.3;
 /// A cut lowers the rate at least to twice the last second's deliveries. Those may be few only because little was sent,
 /// so this shortcut stops at this many deliveries a second.
-inline constexpr double kLeastFirstRate = 30;
-inline constexpr double kLowestRate = 1;  ///< Only answers raise a rate, so a lower one would take too long to recover.
+inline constexpr double kMinRateAfterSteepCut = 30;
+inline constexpr double kMinRatePerSecond =
+    1;  ///< Only answers raise a rate, so a lower one would take too long to recover.
 /// An endpoint that has delivered nothing for this long is not limiting the rate, but has an outage or a series of bad
 /// events. Its rate limit is then dropped.
 inline constexpr Duration kRateLimitExpiresAfter = 5s;
 /// Timers fire late by about this much. The following requests may begin earlier to make up for it.
 inline constexpr Duration kPacingSlack = 5ms;
 /// A longer Retry-After does not lower the rate, because it indicates a quota or a limit for one customer.
-inline constexpr Duration kLongestRetryAfterOfRate = 2s;
+inline constexpr Duration kMaxRetryAfterForRateCut = 2s;
 /// Each slot may time out this often in a row before the concurrency falls, in case those events hang by their own
 /// fault.
-inline constexpr std::size_t kRoundsOfTimeouts = 4;
+inline constexpr std::size_t kToleratedTimeoutsPerSlot = 4;
 /// After the load has brought an endpoint down, its concurrency does not rise for this multiple of the outage's length.
 inline constexpr int kFreezeToOutageRatio = 10;
 inline constexpr Duration kLongestConcurrencyFreeze = 1min;
-inline constexpr int kRoundsOfRecovery = 10;  ///< In so many round trips, doubling reaches any load.
+inline constexpr int kRecoveryRoundTrips = 10;  ///< In so many round trips, doubling reaches any load.
 
 }  // namespace waybill::flow_constants

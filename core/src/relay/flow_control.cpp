@@ -23,8 +23,8 @@ bool needs_success_between_failures(const Event& event, const FlowSettings& sett
          event.max_retry_count == settings.retry->attempts();
 }
 
-bool is_proven_bad(const Event& event, const FlowSettings& settings) {
-  return needs_success_between_failures(event, settings) && event.retry_count >= kAttemptsThatProveBad;
+bool is_poison_event(const Event& event, const FlowSettings& settings) {
+  return needs_success_between_failures(event, settings) && event.retry_count >= kPoisonEventAttempts;
 }
 
 /// Returns whether this one outcome pauses the endpoint: it can't be reached, or it refuses and there is no preset.
@@ -34,31 +34,31 @@ bool pauses_at_once(const Outcome& outcome, const FlowSettings& settings) {
 }
 
 Duration retry_after_of(const Outcome& outcome) {
-  return std::min(outcome.retry_after.value_or(0s), kLongestRetryAfter);
+  return std::min(outcome.retry_after.value_or(0s), kMaxHonoredRetryAfter);
 }
 
 }  // namespace
 
 // What may go
 
-std::size_t FlowControl::most_events(Timestamp now) const noexcept {
-  if (now < pause_end_ || now < probe_until_) return 0;
-  return is_probed() ? 1 : ramp_claim_size_;
+std::size_t FlowControl::claim_limit(Timestamp now) const noexcept {
+  if (now < pause_end_ || now < probe_deadline_) return 0;
+  return is_probing() ? 1 : ramp_claim_size_;
 }
 
 bool FlowControl::holds_retries(const FlowSettings& settings) const noexcept {
   return (settings.probing.while_failing &&
-          (failure_streak_ >= kLongFailureStreak || (is_run_stored_ && is_failing()))) ||
+          (failure_streak_ >= kLongFailureStreak || (is_failure_run_stored_ && is_failing()))) ||
          (settings.probing.in_proportion && down_since_ && !is_unreachable());
 }
 
-std::size_t FlowControl::most_retries(Timestamp now, const FlowSettings& settings) const noexcept {
+std::size_t FlowControl::retry_limit(Timestamp now, const FlowSettings& settings) const noexcept {
   if (!holds_retries(settings)) return kUnlimited;
-  return now < next_retry_round_time() ? 0 : kRetriesPerRound;
+  return now < next_retry_round_time() ? 0 : kRetriesAfterEachPause;
 }
 
-std::optional<Timestamp> FlowControl::next_round(Timestamp now, const FlowSettings& settings) const noexcept {
-  return most_retries(now, settings) == 0 ? std::optional(next_retry_round_time()) : std::nullopt;
+std::optional<Timestamp> FlowControl::next_retries_at(Timestamp now, const FlowSettings& settings) const noexcept {
+  return retry_limit(now, settings) == 0 ? std::optional(next_retry_round_time()) : std::nullopt;
 }
 
 Timestamp FlowControl::take_retry_after(const Event& event) {
@@ -68,15 +68,15 @@ Timestamp FlowControl::take_retry_after(const Event& event) {
 
 std::size_t FlowControl::take_retry_allowance(std::size_t slots, std::size_t held) noexcept {
   const std::size_t quarter = std::max<std::size_t>(1, std::min(slots, concurrency()) / 4);
-  return quarter - std::min(quarter, held) + std::exchange(room_for_retries_, 0);
+  return quarter - std::min(quarter, held) + std::exchange(earned_retry_credits_, 0);
 }
 
 // A receiver that is far behind answers nothing in time, so no delivery can reveal its queue. Long streaks of timeouts
 // therefore lower the concurrency too.
 std::size_t FlowControl::concurrency() const noexcept {
   std::size_t most = concurrency_ == kNoLimit ? kUnlimited : static_cast<std::size_t>(concurrency_);
-  if (timeout_streak_ / kRoundsOfTimeouts > slots_)
-    most = std::min(most, kRoundsOfTimeouts * slots_ * slots_ / timeout_streak_);
+  if (timeout_streak_ / kToleratedTimeoutsPerSlot > sender_slots_)
+    most = std::min(most, kToleratedTimeoutsPerSlot * sender_slots_ * sender_slots_ / timeout_streak_);
   return std::max<std::size_t>(most, 1);
 }
 
@@ -90,40 +90,40 @@ std::size_t FlowControl::starts_allowed_within(Duration time) const noexcept {
 }
 
 // Only this relay's own failures count. A run adopted from the store may be that of another relay, which alone fails.
-bool FlowControl::gives_way(Timestamp now, const FlowSettings& settings) const noexcept {
-  return (down_since_ && most_events(now) == 0) ||
-         ((down_since_ || failure_streak_ >= kLongFailureStreak) && next_round(now, settings));
+bool FlowControl::yields_to_other_relays(Timestamp now, const FlowSettings& settings) const noexcept {
+  return (down_since_ && claim_limit(now) == 0) ||
+         ((down_since_ || failure_streak_ >= kLongFailureStreak) && next_retries_at(now, settings));
 }
 
 // What happens
 
 void FlowControl::begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept {
   probe_due_since_.reset();
-  if (is_alone) fastest_since_idle_ = Duration::max();
+  if (is_alone) min_latency_since_idle_ = Duration::max();
   if (is_alone && down_since_) slow_start_limit_ = 1;
-  if (is_alone) slow_start_until_ = now + kShortestOutage;
-  if (is_probed()) probe_until_ = now + (is_unreachable() ? kLongestProbe : settings.pauses.first_pause);
+  if (is_alone) slow_start_until_ = now + kMinOutageDuration;
+  if (is_probing()) probe_deadline_ = now + (is_unreachable() ? kMaxProbeDuration : settings.pauses.first_pause);
   if (is_retry(event) && holds_retries(settings)) next_retry_round_ = now + pause(now, settings);
   if (rate_ != kNoLimit)
-    next_begin_ = std::max(next_begin_, now - kPacingSlack) + std::chrono::ceil<Duration>(Seconds{1 / rate_});
+    next_send_at_ = std::max(next_send_at_, now - kPacingSlack) + std::chrono::ceil<Duration>(Seconds{1 / rate_});
 }
 
-void FlowControl::cancel(const Try& tried) noexcept {
-  if (tried.begun.number > paused_at_) probe_until_ = {};
+void FlowControl::cancel(const DeliveryStart& tried) noexcept {
+  if (tried.begun.number > pause_start_seq_) probe_deadline_ = {};
 }
 
-void FlowControl::record(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+void FlowControl::record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                          const FlowSettings& settings, std::optional<FailureWeight> weight) {
   cancel(tried);
   if (outcome.kind == Kind::not_attempted) return;
-  slots_ = tried.slots;
-  slow_start_limit_ = slow_start_limit_ < slots_ ? slow_start_limit_ + 1 : kUnlimited;
+  sender_slots_ = tried.slots;
+  slow_start_limit_ = slow_start_limit_ < sender_slots_ ? slow_start_limit_ + 1 : kUnlimited;
   if (outcome.kind == Kind::unavailable) {
     begin_possible_outage(tried, now);
   } else {
-    fastest_answer_ = std::min(fastest_answer_, now.time - tried.begun.time);
+    min_latency_ = std::min(min_latency_, now.time - tried.begun.time);
     end_possible_outage(
-        is_retry(event) || is_probed() || (ambiguous_failures_ >= kLongFailureStreak && timeout_streak_ == 0), tried,
+        is_retry(event) || is_probing() || (ambiguous_failures_ >= kLongFailureStreak && timeout_streak_ == 0), tried,
         now);
     note_answer(tried, now);
   }
@@ -133,12 +133,12 @@ void FlowControl::record(const Event& event, const Outcome& outcome, const Try& 
     note_failure(event, outcome, tried, now, settings, weight);
 }
 
-void FlowControl::note_answer(const Try& tried, Moment now) noexcept {
+void FlowControl::note_answer(const DeliveryStart& tried, SequencedTime now) noexcept {
   // An answer to an earlier request does not take back what the endpoint has said since.
-  if (tried.begun.number < paused_at_ && probe_reason_ != ProbeReason::after_ambiguous_failure) return;
-  if (is_probed() || (ramp_claim_size_ != kUnlimited && tried.begun.number > ramped_at_)) {
-    ramp_claim_size_ = is_probed() ? 2 : 2 * ramp_claim_size_ < kRampEndClaimSize ? 2 * ramp_claim_size_ : kUnlimited;
-    ramped_at_ = now.number;
+  if (tried.begun.number < pause_start_seq_ && probe_reason_ != ProbeReason::after_ambiguous_failure) return;
+  if (is_probing() || (ramp_claim_size_ != kUnlimited && tried.begun.number > last_ramp_seq_)) {
+    ramp_claim_size_ = is_probing() ? 2 : 2 * ramp_claim_size_ < kRampEndClaimSize ? 2 * ramp_claim_size_ : kUnlimited;
+    last_ramp_seq_ = now.number;
   }
   end_pause();
 }
@@ -148,39 +148,40 @@ void FlowControl::end_pause() noexcept {
   probe_due_since_.reset();
   probe_reason_ = ProbeReason::none;
   pause_length_ = 0s;
-  pause_end_ = probe_until_ = retry_after_end_ = {};
-  paused_at_ = ambiguous_failures_ = pause_threshold_ = 0;
+  pause_end_ = probe_deadline_ = retry_after_end_ = {};
+  pause_start_seq_ = ambiguous_failures_ = refusals_to_pause_ = 0;
 }
 
-void FlowControl::note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings) {
+void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now,
+                                const FlowSettings& settings) {
   const Duration took = now.time - tried.begun.time;
   decaying_deliveries_ = recent_deliveries(now.time) + 1;
   last_delivery_ = now;
-  fastest_since_idle_ = std::min(fastest_since_idle_, took);
-  if (!has_queued_at_receiver(tried, settings) || took <= 2 * fastest_since_idle_)
+  min_latency_since_idle_ = std::min(min_latency_since_idle_, took);
+  if (!has_queued_at_receiver(tried, settings) || took <= 2 * min_latency_since_idle_)
     raise_limits(tried, now.time);
-  else if (tried.begun.number > concurrency_cut_at_)
+  else if (tried.begun.number > concurrency_cut_seq_)
     cut_concurrency(tried.load, "queueing", now);
   latest_success_start_ = std::max(latest_success_start_, tried.begun.time);
-  if (is_retry(event)) room_for_retries_ += 2;
-  if (!refused_events_.empty() && refused_events_.erase(event.id) != 0) refused_delivered_at_ = now.number;
-  end_run(is_run_stored_ ? now.time + 1us
-                         : runs_ended_before_);  // A test's clock may not have moved since the run began.
+  if (is_retry(event)) earned_retry_credits_ += 2;
+  if (!refused_events_.empty() && refused_events_.erase(event.id) != 0) refused_delivered_seq_ = now.number;
+  end_run(is_failure_run_stored_ ? now.time + 1us
+                                 : runs_ended_before_);  // A test's clock may not have moved since the run began.
 }
 
-void FlowControl::note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
-                               const FlowSettings& settings, std::optional<FailureWeight> weight) {
+void FlowControl::note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
+                               SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
   const bool is_event_specific =
-      is_ambiguous_failure(outcome) &&
-      track_refusal(event, outcome, tried.is_paced ? now : tried.begun, now.time - tried.begun.time >= kShortestOutage);
+      is_ambiguous_failure(outcome) && track_refusal(event, outcome, tried.is_paced ? now : tried.begun,
+                                                     now.time - tried.begun.time >= kMinOutageDuration);
   const bool has_timed_out = settings.timeout > 0s && now.time - tried.begun.time > settings.timeout / 2;
   if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
-  if (outcome.overloaded && retry_after_of(outcome) <= kLongestRetryAfterOfRate)
+  if (outcome.overloaded && retry_after_of(outcome) <= kMaxRetryAfterForRateCut)
     note_overload(is_event_specific ? repeated_refusals_of(event) : 0, tried, now);
   // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
   const bool is_still_behind = concurrency_ != kNoLimit && last_delivery_.number < tried.begun.number;
   if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, settings)) &&
-      tried.begun.number > concurrency_cut_at_)
+      tried.begun.number > concurrency_cut_seq_)
     cut_concurrency(tried.load, "queueing", now);
   if (pauses_at_once(outcome, settings) && !is_event_specific) {
     begin_pause(outcome.never_counts ? ProbeReason::after_refusal : ProbeReason::after_unreachable, outcome, tried, now,
@@ -191,7 +192,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   // The failure says nothing about the endpoint if another event was delivered meanwhile, or this one is known as bad.
   if (last_delivery_.number > tried.begun.number || weight == FailureWeight::none) return;
 
-  if (failure_streak_++ == 0) streak_since_ = now.time;
+  if (failure_streak_++ == 0) streak_started_at_ = now.time;
   timeout_streak_ += has_timed_out ? 1 : 0;
   last_failure_at_ = now.time;
   if (outcome.kind == Kind::unavailable && !pauses_at_once(outcome, settings) && !is_event_specific &&
@@ -202,7 +203,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   next_retry_round_ = now.time + pause(now.time, settings);
 }
 
-bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Moment now, bool is_slow) {
+bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow) {
   if (refused_events_.size() == kMaxRememberedRefusals)
     refused_events_.clear();  // Those that were cancelled would stay for ever.
   const auto [found, is_first] = refused_events_.try_emplace(event.id, RefusedEvent{now.number});
@@ -213,7 +214,7 @@ bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Mome
   if (refused.failures == refused.defer_at_failures) refused.defer_at_failures *= kProbesBeforeDeferral;
   const bool is_alone = std::exchange(refused.outages, outage_count_) == outage_count_;
   // If another refused event has been delivered since, the overload hits events by chance, and not this one alone.
-  if (is_first || (outcome.overloaded && refused_delivered_at_ > before)) return false;
+  if (is_first || (outcome.overloaded && refused_delivered_seq_ > before)) return false;
   // If nothing else was sent, an event that was already refused alone is still taken to be. That applies only to
   // refusals that cost no attempt, since any other failure would then be counted against the event.
   const bool is_event_specific =
@@ -222,65 +223,65 @@ bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Mome
   return is_event_specific;
 }
 
-void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
-                                          const FlowSettings& settings) {
+void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
+                                          SequencedTime now, const FlowSettings& settings) {
   if (++ambiguous_failures_ < kLongFailureStreak && last_delivery_.number != 0 &&
-      now.time - last_delivery_.time < kShortestOutage)
+      now.time - last_delivery_.time < kMinOutageDuration)
     return;
   if (!settings.probing.in_proportion)
     return begin_pause(ProbeReason::after_ambiguous_failure, outcome, tried, now, settings);
   // While the endpoint is down, only a failed probe counts as a further outage.
-  if (!down_since_ || tried.begun.time >= next_retry_round_ || tried.load == 1) go_down(now.time);
+  if (!down_since_ || tried.begun.time >= next_retry_round_ || tried.load == 1) mark_down(now.time);
   if (outcome.retry_after)
     retry_after_end_ =
         std::max(retry_after_end_, refused_events_[event.id].not_before = now.time + retry_after_of(outcome));
-  if (!outcome.never_counts || ambiguous_failures_ < std::max(kLongFailureStreak, pause_threshold_)) return;
-  pause_threshold_ = std::min(kRoundGrowth * ambiguous_failures_, ambiguous_failures_ + kLargestRound);
+  if (!outcome.never_counts || ambiguous_failures_ < std::max(kLongFailureStreak, refusals_to_pause_)) return;
+  refusals_to_pause_ = std::min(kProbeBatchGrowth * ambiguous_failures_, ambiguous_failures_ + kMaxProbeBatchSize);
   pause_end_ = std::max(now.time + pause(now.time, settings), retry_after_end_);
-  paused_at_ = now.number;
+  pause_start_seq_ = now.number;
 }
 
-void FlowControl::go_down(Timestamp now) noexcept {
+void FlowControl::mark_down(Timestamp now) noexcept {
   ++outage_count_;
   probe_due_since_.reset();
   if (!down_since_) down_since_ = now;
 }
 
-void FlowControl::begin_pause(ProbeReason probes, const Outcome& outcome, const Try& tried, Moment now,
+void FlowControl::begin_pause(ProbeReason probes, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                               const FlowSettings& settings) {
   // A request that was under way when the pause began starts no new pause. Only its Retry-After can extend this one.
-  if (tried.begun.number > paused_at_) {
-    go_down(now.time);
+  if (tried.begun.number > pause_start_seq_) {
+    mark_down(now.time);
     const BreakerOptions& pauses = settings.pauses;
     if (!settings.probing.in_proportion || pauses.always_doubles)
-      pause_length_ = std::min(is_probed() ? 2 * pause_length_ : pauses.first_pause, pauses.max_pause);
+      pause_length_ = std::min(is_probing() ? 2 * pause_length_ : pauses.first_pause, pauses.max_pause);
     else  // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
       pause_length_ = probes == ProbeReason::after_refusal ? pauses.first_pause : pause(now.time, settings);
     probe_reason_ = probes;
     pause_end_ = now.time + pause_length_;
-    paused_at_ = now.number;
+    pause_start_seq_ = now.number;
     pause_length_ = std::max(pause_length_, retry_after_of(outcome));
   }
   pause_end_ = std::max(pause_end_, now.time + retry_after_of(outcome));
 }
 
 Duration FlowControl::pause(Timestamp now, const FlowSettings& settings) const noexcept {
-  const Duration trouble = has_failed_last() || failure_run_ ? now - down_since_.value_or(streak_since_) : 0s;
+  const Duration trouble = has_failed_last() || failure_run_ ? now - down_since_.value_or(streak_started_at_) : 0s;
   return std::min(std::max(trouble / kOutageToPauseRatio, settings.pauses.first_pause), settings.pauses.max_pause);
 }
 
 void FlowControl::note_claim(Timestamp now, const FlowSettings& settings) noexcept {
-  if (!down_since_ || now < std::max(next_try(settings), probe_until_)) return;
-  if (now - probe_due_since_.emplace(probe_due_since_.value_or(now)) >= kDownExpiresAfter) end_pause();
+  if (!down_since_ || now < std::max(next_try(settings), probe_deadline_)) return;
+  if (now - probe_due_since_.emplace(probe_due_since_.value_or(now)) >= kDownStateTimeout) end_pause();
 }
 
 std::optional<Timestamp> FlowControl::down_expires_at() const noexcept {
-  return probe_due_since_ ? std::optional(*probe_due_since_ + kDownExpiresAfter) : std::nullopt;
+  return probe_due_since_ ? std::optional(*probe_due_since_ + kDownStateTimeout) : std::nullopt;
 }
 
 void FlowControl::try_now(Timestamp now) noexcept {
   pause_end_ = std::min(pause_end_, now);
-  next_retry_round_ = probe_until_ = retry_after_end_ = {};
+  next_retry_round_ = probe_deadline_ = retry_after_end_ = {};
   for (auto& [id, refused] : refused_events_) refused.not_before = {};
 }
 
@@ -288,28 +289,28 @@ void FlowControl::try_now(Timestamp now) noexcept {
 
 /// Returns whether the endpoint was still delivering earlier requests half a timeout after this one began, and has
 /// delivered no clearly later one. A request that is slow by itself is overtaken, or is alone.
-bool FlowControl::has_queued_at_receiver(const Try& tried, const FlowSettings& settings) const noexcept {
+bool FlowControl::has_queued_at_receiver(const DeliveryStart& tried, const FlowSettings& settings) const noexcept {
   return settings.timeout > 0s && tried.load > 1 && latest_success_start_ - tried.begun.time < settings.timeout / 20 &&
          last_delivery_.time - tried.begun.time > settings.timeout / 2;
 }
 
-double FlowControl::highest_rate(const Try& tried) const noexcept {
-  return static_cast<double>(tried.slots) / Seconds{std::max<Duration>(fastest_answer_, 100us)}.count();
+double FlowControl::max_sender_rate(const DeliveryStart& tried) const noexcept {
+  return static_cast<double>(tried.slots) / Seconds{std::max<Duration>(min_latency_, 100us)}.count();
 }
 
 // A limit for the whole endpoint refuses events by chance, and so rarely the same one three times. An event that is
 // refused so often has a limit of its own, such as its customer's. The cut that it caused is then undone.
-void FlowControl::note_overload(unsigned repeats, const Try& tried, Moment now) noexcept {
+void FlowControl::note_overload(unsigned repeats, const DeliveryStart& tried, SequencedTime now) noexcept {
   if (!tried.is_paced || last_delivery_.number == 0) return;
-  if (repeats > 1) rate_ /= kDecreaseFactor;
-  if (repeats == 0 && tried.begun.number > rate_cut_at_ && last_delivery_.number > rate_cut_at_) {
+  if (repeats > 1) rate_ /= kLimitCutFactor;
+  if (repeats == 0 && tried.begun.number > last_rate_cut_seq_ && last_delivery_.number > last_rate_cut_seq_) {
     const double recent = recent_deliveries(now.time);
-    const double cut =
-        std::min(kDecreaseFactor * std::min(rate_, highest_rate(tried)), std::max(kLeastFirstRate, 2 * recent));
-    rate_ = std::max({cut, std::min(rate_, kDecreaseFactor * recent), kLowestRate});
-    rate_cut_at_ = now.number;
+    const double cut = std::min(kLimitCutFactor * std::min(rate_, max_sender_rate(tried)),
+                                std::max(kMinRateAfterSteepCut, 2 * recent));
+    rate_ = std::max({cut, std::min(rate_, kLimitCutFactor * recent), kMinRatePerSecond});
+    last_rate_cut_seq_ = now.number;
   }
-  if (rate_ >= highest_rate(tried) || now.time - last_delivery_.time > kRateLimitExpiresAfter + 2 * fastest_answer_)
+  if (rate_ >= max_sender_rate(tried) || now.time - last_delivery_.time > kRateLimitExpiresAfter + 2 * min_latency_)
     rate_ = kNoLimit;
 }
 
@@ -319,19 +320,19 @@ double FlowControl::recent_deliveries(Timestamp now) const noexcept {
                                     : decaying_deliveries_ * std::exp(-Seconds{now - last_delivery_.time}.count());
 }
 
-void FlowControl::cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept {
-  concurrency_ = std::max(1.0, kDecreaseFactor * std::min(concurrency_, static_cast<double>(load)));
-  concurrency_cut_at_ = now.number;
+void FlowControl::cut_concurrency(std::size_t load, const char* reason, SequencedTime now) noexcept {
+  concurrency_ = std::max(1.0, kLimitCutFactor * std::min(concurrency_, static_cast<double>(load)));
+  concurrency_cut_seq_ = now.number;
   concurrency_reason_ = reason;
 }
 
-void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
+void FlowControl::raise_limits(const DeliveryStart& tried, Timestamp now) noexcept {
   if (rate_ == kNoLimit && concurrency_ == kNoLimit) return;
-  const double most = kGrowthOfRound / static_cast<double>(tried.load);
-  rate_ *= 1 + std::min(most, std::clamp(kGrowthOfRate / rate_, kLeastGrowth, kMostGrowth));
+  const double most = kMaxLimitGrowthPerRoundTrip / static_cast<double>(tried.load);
+  rate_ *= 1 + std::min(most, std::clamp(kRateGainPerAnswer / rate_, kMinRateGrowth, kMaxRateGrowth));
   if (now >= concurrency_frozen_until_)
-    concurrency_ += std::max(kMinConcurrencyIncrease, concurrency_ * std::min(most, kGrowthOfConcurrency));
-  if (rate_ >= highest_rate(tried)) rate_ = kNoLimit;
+    concurrency_ += std::max(kMinConcurrencyIncrease, concurrency_ * std::min(most, kConcurrencyGrowthPerAnswer));
+  if (rate_ >= max_sender_rate(tried)) rate_ = kNoLimit;
   if (concurrency_ >= static_cast<double>(tried.slots)) concurrency_ = kNoLimit;
 }
 
@@ -339,21 +340,21 @@ void FlowControl::raise_limits(const Try& tried, Timestamp now) noexcept {
 // crashed, or a batch was too large for the link. Events that hang look the same, but get no answer afterwards.
 
 bool FlowControl::has_just_recovered(Timestamp now) const noexcept {
-  return last_outage_.length > 0s && now - last_outage_.ended < kShortestOutage + kRoundsOfRecovery * fastest_answer_;
+  return last_outage_.length > 0s && now - last_outage_.ended < kMinOutageDuration + kRecoveryRoundTrips * min_latency_;
 }
 
-void FlowControl::begin_possible_outage(const Try& tried, Moment now) noexcept {
+void FlowControl::begin_possible_outage(const DeliveryStart& tried, SequencedTime now) noexcept {
   if (possible_outage_) return;
   const bool was_raised = ramp_claim_size_ != kUnlimited || has_just_recovered(now.time) || tried.load >= concurrency();
   possible_outage_ =
       PossibleOutage{now, was_raised && tried.slots != kUnlimited ? tried.load : 0, now.time - tried.begun.time};
 }
 
-void FlowControl::end_possible_outage(bool shows_outage, const Try& tried, Moment now) noexcept {
+void FlowControl::end_possible_outage(bool shows_outage, const DeliveryStart& tried, SequencedTime now) noexcept {
   if (possible_outage_ && tried.begun.number > possible_outage_->begun.number) {
     possible_outage_->length += now.time - possible_outage_->begun.time;
     possible_outage_->ended = now.time;
-    if ((failure_streak_ > 1 || is_probed()) && tried.begun.time - possible_outage_->begun.time >= kShortestOutage)
+    if ((failure_streak_ > 1 || is_probing()) && tried.begun.time - possible_outage_->begun.time >= kMinOutageDuration)
       last_outage_ = *possible_outage_;
     possible_outage_.reset();
   }
@@ -363,7 +364,7 @@ void FlowControl::end_possible_outage(bool shows_outage, const Try& tried, Momen
       now.time + std::min(kFreezeToOutageRatio * last_outage_.length, kLongestConcurrencyFreeze);
 }
 
-void FlowControl::add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const {
+void FlowControl::report_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const {
   if (rate_ != kNoLimit) limits.push_back({endpoint, "overloaded", static_cast<std::size_t>(std::lround(rate_))});
   if (const std::size_t most = concurrency(); most != kUnlimited)
     limits.push_back(
@@ -385,14 +386,14 @@ bool FlowControl::has_success_since_last_failure(const Event& event, const Outco
 FailureWeight FlowControl::failure_weight_of(const Event& event, const Outcome& outcome,
                                              const FlowSettings& settings) const {
   if (!needs_success_between_failures(event, settings)) return FailureWeight::full;
-  if (is_proven_bad(event, settings)) return FailureWeight::none;
+  if (is_poison_event(event, settings)) return FailureWeight::none;
   return event.retry_count > 1 || has_success_since_last_failure(event, outcome, settings) ? FailureWeight::light
                                                                                            : FailureWeight::full;
 }
 
 std::int32_t FlowControl::attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
                                        const FlowSettings& settings) const {
-  if (!needs_success_between_failures(event, settings) || is_proven_bad(event, settings)) return was_failing ? 0 : 1;
+  if (!needs_success_between_failures(event, settings) || is_poison_event(event, settings)) return was_failing ? 0 : 1;
   if (has_success_since_last_failure(event, outcome, settings)) return 1;
   if (was_failing) return 0;
   if (event.retry_count == 0) return 1;
@@ -411,7 +412,7 @@ unsigned FlowControl::repeated_refusals_of(const Event& event) const {
 std::optional<Duration> FlowControl::delay_without_attempt(const Event& event, const Outcome& outcome,
                                                            const FlowSettings& settings) const {
   if (const unsigned repeats = outcome.never_counts ? repeated_refusals_of(event) : 0) {
-    const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedWaitGrowthFactor, repeats)}, kLongestRefusedWait);
+    const Seconds wait = std::min<Seconds>(Seconds{std::pow(kRefusedWaitGrowthFactor, repeats)}, kMaxRefusedEventDelay);
     return std::max(retry_after_of(outcome), std::chrono::round<Duration>(wait));
   }
   // The Retry-After of an endpoint that is down is kept here and not in the store, so `waybill try` can overrule it.
@@ -423,11 +424,11 @@ std::optional<Duration> FlowControl::delay_without_attempt(const Event& event, c
   if (outcome.kind == Kind::unavailable && !settings.probing.in_proportion) {
     if (found == refused_events_.end() || !found->second.is_deferred) return std::nullopt;
     const Duration pause = std::min(std::max(pause_length_, settings.pauses.first_pause), settings.pauses.max_pause);
-    return std::max(retry_after, pause + std::min(pause, kDownExpiresAfter / 2));
+    return std::max(retry_after, pause + std::min(pause, kDownStateTimeout / 2));
   }
   if (!needs_success_between_failures(event, settings))
-    return std::max(retry_after, std::min(settings.retry->delay(1, 0), kLongestFreeDelay));
-  return std::max(retry_after, settings.retry->delay(std::min(event.retry_count, kAttemptsThatProveBad - 1), 0));
+    return std::max(retry_after, std::min(settings.retry->delay(1, 0), kMaxUnchargedRetryDelay));
+  return std::max(retry_after, settings.retry->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0));
 }
 
 // The run of failures
@@ -436,7 +437,7 @@ void FlowControl::extend_run(const Event& event, const Outcome& outcome, Failure
   FailureRun& run = failure_run_ ? *failure_run_ : failure_run_.emplace(FailureRun{now, now, false, 0, now});
   if (!run.is_failing && !is_retry(event)) {
     run = {run.since, now, false, 0, now};
-    streak_since_ = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
+    streak_started_at_ = now;  // An event's retries do not wait for the pauses that earlier failures have earned.
   }
   if (!run.is_failing && std::chrono::abs(now - run.hour_began) >= 1h) {
     ++run.hours;
@@ -456,21 +457,21 @@ bool FlowControl::is_failure_run_over(const FailureRun& run) const noexcept {
   return std::max(last_delivery_.time, runs_ended_before_) > run.since;
 }
 
-bool FlowControl::lacks_probe(Timestamp now) const noexcept {
-  return failure_run_ && !down_since_ && now > std::max(next_retry_round_, last_failure_at_) + kProbeIsOverdue;
+bool FlowControl::is_probe_overdue(Timestamp now) const noexcept {
+  return failure_run_ && !down_since_ && now > std::max(next_retry_round_, last_failure_at_) + kProbeOverdueAfter;
 }
 
 void FlowControl::adopt(const FailureRun& noted) noexcept {
   (failure_run_ ? *failure_run_ : failure_run_.emplace(noted)).merge(noted);
-  streak_since_ = failure_run_->joined;
-  has_failed_retry_ = is_run_stored_ = true;
+  streak_started_at_ = failure_run_->joined;
+  has_failed_retry_ = is_failure_run_stored_ = true;
 }
 
 void FlowControl::end_run(std::optional<Timestamp> emptied_at) noexcept {
   runs_ended_before_ = emptied_at.value_or(runs_ended_before_);
   failure_run_.reset();
   first_failed_event_ids_ = {};
-  has_failed_retry_ = is_run_stored_ = false;
+  has_failed_retry_ = is_failure_run_stored_ = false;
   next_retry_round_ = {};
   if (emptied_at) failure_streak_ = timeout_streak_ = 0;
 }

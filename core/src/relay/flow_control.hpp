@@ -38,11 +38,12 @@
 //  4. If other events are being delivered, the endpoint stays up. If none was delivered in the last second, or this is
 //     the 16th refusal in a row, count_ambiguous_failure() marks it as down. All retries then wait for the Retry-After
 //     and go in small rounds. From the 16th refusal in a row, new events wait for a pause as well.
-//  5. In the relay's next step, Judge::settle_without_attempt() has the event stored as failed with an unchanged
+//  5. In the relay's next step, OutcomeSettler::settle_without_attempt() has the event stored as failed with an
+//  unchanged
 //     `retry_count`. So no number of 429s makes an event dead. delay_without_attempt() gives its due time: after the
 //     Retry-After or the retry delay, whichever is longer. The Retry-After of an endpoint that is down stays in memory
 //     instead, where `waybill try` can overrule it.
-//  6. When the event is due, a claim takes it again, as far as most_events() and most_retries() allow.
+//  6. When the event is due, a claim takes it again, as far as claim_limit() and retry_limit() allow.
 //  7. If it gets another 429 although other events were delivered in between, track_refusal() concludes that the
 //     refusal is specific to this event. The event then waits alone, 1.5 times as long each time, up to 5 minutes (or
 //     for a longer Retry-After). Such a refusal neither cuts the rate nor counts towards a pause.
@@ -68,14 +69,14 @@ inline constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max(
 
 /// A point in the flow control's time, which never goes back. The `number` rises with each moment, so it also orders
 /// things that happen at the same time. The number 0 means "never".
-struct Moment {
+struct SequencedTime {
   Timestamp time{};
   std::uint64_t number{0};
 };
 
 /// The circumstances in which one delivery began. FlowControl needs them to interpret the outcome.
-struct Try {
-  Moment begun{};
+struct DeliveryStart {
+  SequencedTime begun{};
   std::size_t load{1};            ///< The number of deliveries under way then, including this one.
   std::size_t slots{kUnlimited};  ///< The most deliveries that the sender can have under way.
   bool is_paced{false};           ///< The sender can keep to a rate. One that sends whole batches can't.
@@ -106,10 +107,10 @@ class FlowControl {
 
   /// Returns how many events a claim may take: none during a pause, one as a probe, and after a successful probe twice
   /// as many with each round trip.
-  [[nodiscard]] std::size_t most_events(Timestamp now) const noexcept;
+  [[nodiscard]] std::size_t claim_limit(Timestamp now) const noexcept;
   /// Returns how many of the claimed events may be retries: any number normally, and a few after each pause while the
   /// endpoint is down or keeps failing.
-  [[nodiscard]] std::size_t most_retries(Timestamp now, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] std::size_t retry_limit(Timestamp now, const FlowSettings& settings) const noexcept;
   /// Returns how many more retries a window with these `slots` may claim when it already has `held` retries. The call
   /// uses up the extra room that successful retries have earned.
   [[nodiscard]] std::size_t take_retry_allowance(std::size_t slots, std::size_t held) noexcept;
@@ -120,28 +121,28 @@ class FlowControl {
   /// Returns how many deliveries the current rate allows within `time`, or kUnlimited.
   [[nodiscard]] std::size_t starts_allowed_within(Duration time) const noexcept;
   /// Returns the earliest time at which the rate allows the next delivery.
-  [[nodiscard]] Timestamp next_begin() const noexcept { return next_begin_; }
+  [[nodiscard]] Timestamp next_send_time() const noexcept { return next_send_at_; }
   [[nodiscard]] Timestamp pause_end() const noexcept { return pause_end_; }
   /// Returns when the next round of retries may go, or nullopt if they wait for none.
-  [[nodiscard]] std::optional<Timestamp> next_round(Timestamp now, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] std::optional<Timestamp> next_retries_at(Timestamp now, const FlowSettings& settings) const noexcept;
   /// Returns the end of a Retry-After that the event got while the endpoint was down, and forgets it. The caller must
   /// store that time as the event's due time. Returns Timestamp{} if there is none.
   [[nodiscard]] Timestamp take_retry_after(const Event& event);
   /// Returns whether this relay should leave the events to other relays, because it is in trouble and no probe is due.
-  [[nodiscard]] bool gives_way(Timestamp now, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const noexcept;
 
   // What happens.
 
   /// Records that a delivery begins. `is_alone` says that no other delivery to the endpoint is under way.
   void begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept;
   /// Records that the event was not sent after all. If it was the probe, another event may take its place.
-  void cancel(const Try& tried) noexcept;
+  void cancel(const DeliveryStart& tried) noexcept;
   /// Records the outcome of a delivery. Without a `weight`, the weight follows from the event's earlier failures.
-  void record(const Event& event, const Outcome& outcome, const Try& tried, Moment now, const FlowSettings& settings,
-              std::optional<FailureWeight> weight = {});
+  void record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
+              const FlowSettings& settings, std::optional<FailureWeight> weight = {});
   /// Records that the receiver has answered, which ends a pause. It is also called on the whole destination when one of
   /// its endpoints has answered with a refusal.
-  void note_answer(const Try& tried, Moment now) noexcept;
+  void note_answer(const DeliveryStart& tried, SequencedTime now) noexcept;
   /// Call it before each claim. It ends the condition `down` if a probe has long been due and no event was there for
   /// it.
   void note_claim(Timestamp now, const FlowSettings& settings) noexcept;
@@ -157,7 +158,7 @@ class FlowControl {
   [[nodiscard]] std::int32_t attempts_for(const Event& event, const Outcome& outcome, bool was_failing,
                                           const FlowSettings& settings) const;
   /// Returns the delay after which an event is due again, for a failure that has cost it no attempt. Once it is due,
-  /// most_retries() may still hold it back. With nullopt, the event keeps its old due time.
+  /// retry_limit() may still hold it back. With nullopt, the event keeps its old due time.
   [[nodiscard]] std::optional<Duration> delay_without_attempt(const Event& event, const Outcome& outcome,
                                                               const FlowSettings& settings) const;
   /// Returns how often the event was refused again although other events were delivered in between.
@@ -176,12 +177,12 @@ class FlowControl {
   /// Returns how often the endpoint has gone down, or a probe has found it still down.
   [[nodiscard]] std::uint64_t outages() const noexcept { return outage_count_; }
   /// Returns whether events are sent one at a time, as probes.
-  [[nodiscard]] bool is_probed() const noexcept { return probe_reason_ != ProbeReason::none; }
+  [[nodiscard]] bool is_probing() const noexcept { return probe_reason_ != ProbeReason::none; }
   [[nodiscard]] bool is_unreachable() const noexcept { return probe_reason_ == ProbeReason::after_unreachable; }
   [[nodiscard]] bool has_failed_last() const noexcept { return failure_streak_ > 0 || down_since_; }
   [[nodiscard]] std::optional<Timestamp> delivered_at() const noexcept;
   /// Appends the rate and the concurrency to `limits`, each only if it is lowered.
-  void add_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const;
+  void report_limits(const std::string& endpoint, std::vector<EndpointLimit>& limits) const;
   /// Returns whether the endpoint has no current failure and no limit, so that claims and views can ignore it.
   [[nodiscard]] bool is_healthy_and_unlimited() const noexcept;
 
@@ -190,15 +191,15 @@ class FlowControl {
   /// Returns the failures since the last delivery, or nullopt if there are none.
   [[nodiscard]] const std::optional<FailureRun>& run() const noexcept { return failure_run_; }
   /// Returns whether the run is more than a stray error.
-  [[nodiscard]] bool is_run_lasting() const noexcept {
+  [[nodiscard]] bool is_failure_run_lasting() const noexcept {
     return failure_run_ && (failure_run_->is_failing || has_failed_retry_);
   }
   /// Returns whether the run is recorded in the store.
-  [[nodiscard]] bool is_run_stored() const noexcept { return is_run_stored_; }
+  [[nodiscard]] bool is_failure_run_stored() const noexcept { return is_failure_run_stored_; }
   /// Returns whether `run` is over: since it began, an event was delivered or no failed event was left.
   [[nodiscard]] bool is_failure_run_over(const FailureRun& run) const noexcept;
   /// Returns whether a probe is overdue, so that no event may be left for one.
-  [[nodiscard]] bool lacks_probe(Timestamp now) const noexcept;
+  [[nodiscard]] bool is_probe_overdue(Timestamp now) const noexcept;
   /// Merges a run that is recorded in the store into this endpoint's own.
   void adopt(const FailureRun& noted) noexcept;
   /// Ends the run without a delivery of this relay. `emptied_at` is set if that is because no failed event is left.
@@ -209,7 +210,7 @@ class FlowControl {
   enum class ProbeReason : std::uint8_t { none, after_unreachable, after_refusal, after_ambiguous_failure };
   /// What is remembered of an event that found the endpoint unavailable, perhaps through its own fault.
   struct RefusedEvent {
-    std::uint64_t at{0};       ///< The Moment::number of its last failure.
+    std::uint64_t at{0};       ///< The SequencedTime::number of its last failure.
     std::uint64_t outages{0};  ///< The value of outages() at that failure.
     unsigned repeats{0};       ///< See repeated_refusals_of().
     unsigned failures{0};
@@ -222,18 +223,18 @@ class FlowControl {
   /// A possible outage. It begins when an event finds the endpoint unavailable, and ends when a later request gets an
   /// answer. If the relay was raising the load when it began, the load has probably caused it.
   struct PossibleOutage {
-    Moment begun{};
+    SequencedTime begun{};
     std::size_t load{0};  ///< The load at its start if the load was being raised then, and otherwise 0.
     Duration length{0};   ///< Counted from the start of the first delivery that failed.
     Timestamp ended{};
   };
 
-  void note_delivery(const Event& event, const Try& tried, Moment now, const FlowSettings& settings);
-  void note_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
+  void note_delivery(const Event& event, const DeliveryStart& tried, SequencedTime now, const FlowSettings& settings);
+  void note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                     const FlowSettings& settings, std::optional<FailureWeight> weight);
   /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
   /// has failed in this way before, and other events were delivered in between.
-  [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, Moment now, bool is_slow);
+  [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow);
   /// Returns how much this failure says about the endpoint, rather than about the event.
   [[nodiscard]] FailureWeight failure_weight_of(const Event& event, const Outcome& outcome,
                                                 const FlowSettings& settings) const;
@@ -242,13 +243,13 @@ class FlowControl {
                                                     const FlowSettings& settings) const;
   /// Counts a failure that may be the fault of the endpoint or of the event, such as a 429, a 502 or a timeout. It
   /// marks the endpoint as down unless that has just delivered, and starts a pause after a streak of refusals.
-  void count_ambiguous_failure(const Event& event, const Outcome& outcome, const Try& tried, Moment now,
-                               const FlowSettings& settings);
+  void count_ambiguous_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
+                               SequencedTime now, const FlowSettings& settings);
   /// Adds the failure to the run. The third different event with full weight makes the endpoint `failing`.
   void extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept;
-  void go_down(Timestamp now) noexcept;
+  void mark_down(Timestamp now) noexcept;
   /// Holds back all events for a pause, after which they are sent one at a time until the endpoint answers.
-  void begin_pause(ProbeReason probes, const Outcome& outcome, const Try& tried, Moment now,
+  void begin_pause(ProbeReason probes, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                    const FlowSettings& settings);
   void end_pause() noexcept;
   [[nodiscard]] Timestamp next_retry_round_time() const noexcept {
@@ -257,42 +258,42 @@ class FlowControl {
   /// Returns whether retries are sent only in small rounds, with a pause between the rounds.
   [[nodiscard]] bool holds_retries(const FlowSettings& settings) const noexcept;
 
-  [[nodiscard]] bool has_queued_at_receiver(const Try& tried, const FlowSettings& settings) const noexcept;
+  [[nodiscard]] bool has_queued_at_receiver(const DeliveryStart& tried, const FlowSettings& settings) const noexcept;
   /// Returns the rate that the sender would reach with all its slots. A limit above that has no effect.
-  [[nodiscard]] double highest_rate(const Try& tried) const noexcept;
+  [[nodiscard]] double max_sender_rate(const DeliveryStart& tried) const noexcept;
   /// Cuts the rate after an answer such as 429 or 503. `repeats` is 0 unless the refusal is specific to the event.
-  void note_overload(unsigned repeats, const Try& tried, Moment now) noexcept;
+  void note_overload(unsigned repeats, const DeliveryStart& tried, SequencedTime now) noexcept;
   [[nodiscard]] double recent_deliveries(Timestamp now) const noexcept;
-  void cut_concurrency(std::size_t load, const char* reason, Moment now) noexcept;
-  void raise_limits(const Try& tried, Timestamp now) noexcept;
-  void begin_possible_outage(const Try& tried, Moment now) noexcept;
-  void end_possible_outage(bool shows_outage, const Try& tried, Moment now) noexcept;
+  void cut_concurrency(std::size_t load, const char* reason, SequencedTime now) noexcept;
+  void raise_limits(const DeliveryStart& tried, Timestamp now) noexcept;
+  void begin_possible_outage(const DeliveryStart& tried, SequencedTime now) noexcept;
+  void end_possible_outage(bool shows_outage, const DeliveryStart& tried, SequencedTime now) noexcept;
   [[nodiscard]] bool has_just_recovered(Timestamp now) const noexcept;
 
   static constexpr double kNoLimit = std::numeric_limits<double>::infinity();
 
   // The last deliveries.
-  Moment last_delivery_{};
-  double decaying_deliveries_{0};                 ///< A count of deliveries that decays by the factor e each second.
-  Timestamp latest_success_start_{};              ///< The latest start among all successful deliveries.
-  Duration fastest_answer_{Duration::max()};      ///< The shortest time in which the endpoint has ever answered.
-  Duration fastest_since_idle_{Duration::max()};  ///< The quickest delivery since the endpoint was last idle.
+  SequencedTime last_delivery_{};
+  double decaying_deliveries_{0};          ///< A count of deliveries that decays by the factor e each second.
+  Timestamp latest_success_start_{};       ///< The latest start among all successful deliveries.
+  Duration min_latency_{Duration::max()};  ///< The shortest time in which the endpoint has ever answered.
+  Duration min_latency_since_idle_{Duration::max()};  ///< The quickest delivery since the endpoint was last idle.
 
   // The failures since the last delivery. A failure is not counted if another event was delivered while it was under
   // way.
   std::size_t failure_streak_{0};
   std::size_t ambiguous_failures_{0};  ///< See count_ambiguous_failure().
   std::size_t timeout_streak_{0};
-  Timestamp streak_since_{};
+  Timestamp streak_started_at_{};
   Timestamp last_failure_at_{};
   Timestamp next_retry_round_{};  ///< When the next round of retries may be sent.
-  std::size_t room_for_retries_{0};
+  std::size_t earned_retry_credits_{0};
   std::unordered_map<std::int64_t, RefusedEvent> refused_events_;  ///< The key is the event's id.
-  std::uint64_t refused_delivered_at_{0};  ///< The Moment::number at which a refused event was last delivered.
+  std::uint64_t refused_delivered_seq_{0};  ///< The SequencedTime::number at which a refused event was last delivered.
   std::optional<FailureRun> failure_run_;
   std::array<std::optional<std::int64_t>, 2> first_failed_event_ids_{};  ///< The run's first different events.
   bool has_failed_retry_{false};
-  bool is_run_stored_{false};
+  bool is_failure_run_stored_{false};
   Timestamp runs_ended_before_{};  ///< Runs that began before this time are over. See is_failure_run_over().
 
   // Pauses and probes.
@@ -301,23 +302,24 @@ class FlowControl {
   ProbeReason probe_reason_{ProbeReason::none};
   Duration pause_length_{0};
   Timestamp pause_end_{};
-  std::uint64_t paused_at_{0};      ///< The Moment::number of the pause's start. Requests from before it are no probes.
-  std::size_t pause_threshold_{0};  ///< The number of refusals in a row at which the next pause begins.
+  std::uint64_t pause_start_seq_{
+      0};  ///< The SequencedTime::number of the pause's start. Requests from before it are no probes.
+  std::size_t refusals_to_pause_{0};  ///< The number of refusals in a row at which the next pause begins.
   Timestamp retry_after_end_{};
-  Timestamp probe_until_{};                   ///< The probe under way keeps other events out until then at most.
+  Timestamp probe_deadline_{};                ///< The probe under way keeps other events out until then at most.
   std::optional<Timestamp> probe_due_since_;  ///< Since then a probe has been due, and no event was sent.
   std::size_t ramp_claim_size_{kUnlimited};   ///< The size of claims after a pause. It doubles with each round trip.
-  std::uint64_t ramped_at_{0};
+  std::uint64_t last_ramp_seq_{0};
 
   // The limits.
   double rate_{kNoLimit};  ///< In deliveries a second.
-  std::uint64_t rate_cut_at_{0};
-  Timestamp next_begin_{};
+  std::uint64_t last_rate_cut_seq_{0};
+  Timestamp next_send_at_{};
   double concurrency_{kNoLimit};
-  std::uint64_t concurrency_cut_at_{0};
+  std::uint64_t concurrency_cut_seq_{0};
   const char* concurrency_reason_{""};
   Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.
-  std::size_t slots_{kUnlimited};
+  std::size_t sender_slots_{kUnlimited};
   std::size_t slow_start_limit_{kUnlimited};  ///< The concurrency while the endpoint is down. Each outcome adds one.
   Timestamp slow_start_until_{};              ///< `slow_start_limit_` ends then, in case a request hangs.
   std::optional<PossibleOutage> possible_outage_;

@@ -10,86 +10,90 @@
 namespace waybill {
 namespace {
 
-using flow_constants::kLongestProbe;
+using flow_constants::kMaxProbeDuration;
 using Kind = Outcome::Kind;
 
 /// While claims ramp up after a pause, one pass keeps other workers out for this long at most, in case a delivery
 /// hangs.
-constexpr Duration kLongestStepOfRamp = std::chrono::seconds{1};
+constexpr Duration kMaxRampStepDuration = std::chrono::seconds{1};
 /// A worker that waits for another worker's probe asks again after this time.
-constexpr Duration kTrialPollInterval = std::chrono::milliseconds{100};
+constexpr Duration kExclusivePassPollInterval = std::chrono::milliseconds{100};
 /// Workers read the clock before they take the lock, so their times arrive slightly out of order. Only a larger step
 /// back means that the clock was set.
-constexpr Duration kWorkersDiffer = std::chrono::seconds{1};
+constexpr Duration kMaxClockSkewBetweenWorkers = std::chrono::seconds{1};
 /// After an event that may crash the relay, this many claims take one event each. Such claims take turns among new,
 /// scheduled and failed events, so one of them reaches the next event of that kind.
-constexpr unsigned kSinglePasses = 4;
+constexpr unsigned kSingleEventClaimsAfterCrash = 4;
 
 bool is_tried(const Outcome& outcome) { return outcome.kind != Kind::not_attempted; }
-bool is_outage_of_whole(const Outcome& one) { return one.kind == Kind::unavailable && !one.endpoint.any(); }
+bool is_whole_destination_outage(const Outcome& one) { return one.kind == Kind::unavailable && !one.endpoint.any(); }
 
 }  // namespace
 
-Timestamp LockedGate::follow_store(Timestamp now) noexcept {
-  if (const Duration behind = shared_.latest.time - (now + settings_.clock_offset); behind > kWorkersDiffer)
+Timestamp LockedGate::flow_time_from_store_time(Timestamp now) noexcept {
+  if (const Duration behind = shared_.latest.time - (now + settings_.clock_offset);
+      behind > kMaxClockSkewBetweenWorkers)
     gate_.own_->clock_offset = settings_.clock_offset += behind;
-  return tick(now + settings_.clock_offset).time;
+  return next_sequenced_time(now + settings_.clock_offset).time;
 }
 
-std::size_t LockedGate::allowance(Timestamp now) const noexcept {
-  std::size_t most = shared_.single_passes > 0 ? 1 : kUnlimited;
-  if (gate_.probe_interval() > Duration{0}) most = held_until(now) ? 0 : 1;
-  return std::min(most, whole().most_events(now));
+std::size_t LockedGate::max_events_per_pass(Timestamp now) const noexcept {
+  std::size_t most = shared_.single_event_passes_left > 0 ? 1 : kUnlimited;
+  if (gate_.probe_interval() > Duration{0}) most = probe_interval_end(now) ? 0 : 1;
+  return std::min(most, whole().claim_limit(now));
 }
 
-std::optional<Timestamp> LockedGate::held_until(Timestamp now) const noexcept {
+std::optional<Timestamp> LockedGate::probe_interval_end(Timestamp now) const noexcept {
   if (!shared_.last_unsuccessful_try) return std::nullopt;
   const Timestamp end = *shared_.last_unsuccessful_try + gate_.probe_interval();
   return now < end ? std::optional(end) : std::nullopt;
 }
 
-Gate::Pass LockedGate::admit(std::size_t most, const WindowUse& use, Timestamp now) {
-  const std::size_t allowed = allowance(now);
-  if (gate_.is_paused() || (allowed != kUnlimited && now < shared_.trial_until)) return {};
+Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Timestamp now) {
+  const std::size_t allowed = max_events_per_pass(now);
+  if (gate_.is_paused() || (allowed != kUnlimited && now < shared_.exclusive_pass_until)) return {};
   // Another store's probe may have ended the outage. A bad event would then spoil the same batch again and again.
-  if (gate_.own_->was_refused) most = std::min<std::size_t>(most, 1);
+  if (gate_.own_->was_last_batch_refused) most = std::min<std::size_t>(most, 1);
   Gate::Pass pass;
   pass.events_ = std::min({most, allowed, shared_.rate.available(now)});
   if (pass.events_ == 0) return {};
-  pass.endpoints_ = flow().limit_endpoints(pass.events_, use, now);
-  if (shared_.types) pass.endpoints_ = shared_.types->for_claim(pass.endpoints_.get(), to_store(now));
-  pass.retries_ = flow().limit_retries(use, now, settings_);
+  pass.endpoints_ = flow().endpoint_limits_for_claim(pass.events_, use, now);
+  if (shared_.type_filter)
+    pass.endpoints_ = shared_.type_filter->limits_for_claim(pass.endpoints_.get(), to_store_time(now));
+  pass.retries_ = flow().retry_limits_for_claim(use, now, settings_);
   pass.gate_ = &gate_;
-  pass.number_ = tick(now).number;
+  pass.number_ = next_sequenced_time(now).number;
   shared_.rate.take(pass.events_);
   if (allowed != kUnlimited) {
     const bool is_probe = whole().is_unreachable() || gate_.probe_interval() > Duration{0};
-    shared_.trial = pass.number_;
-    shared_.trial_until = now + (is_probe ? kLongestProbe : kLongestStepOfRamp);
+    shared_.exclusive_pass_number = pass.number_;
+    shared_.exclusive_pass_until = now + (is_probe ? kMaxProbeDuration : kMaxRampStepDuration);
   }
-  pass.single_ = shared_.single_passes > 0;
-  if (pass.single_) --shared_.single_passes;
+  pass.single_ = shared_.single_event_passes_left > 0;
+  if (pass.single_) --shared_.single_event_passes_left;
   return pass;
 }
 
 bool LockedGate::isolate(Gate::Pass& pass, Timestamp now) {
-  shared_.single_passes = kSinglePasses;
-  if (pass.events_ == 0 || (shared_.trial != pass.number_ && (whole().is_probed() || now < shared_.trial_until)))
+  shared_.single_event_passes_left = kSingleEventClaimsAfterCrash;
+  if (pass.events_ == 0 ||
+      (shared_.exclusive_pass_number != pass.number_ && (whole().is_probing() || now < shared_.exclusive_pass_until)))
     return false;
-  shared_.trial = pass.number_;
-  shared_.trial_until = now + kLongestProbe;
+  shared_.exclusive_pass_number = pass.number_;
+  shared_.exclusive_pass_until = now + kMaxProbeDuration;
   return true;
 }
 
 Timestamp LockedGate::next_time(Timestamp now) {
   if (gate_.is_paused()) return now;
-  if (const Timestamp end = std::max(whole().pause_end(), held_until(now).value_or(now)); end > now) return end;
-  const std::size_t allowed = allowance(now);
-  if (allowed == 0 || (allowed != kUnlimited && now < shared_.trial_until)) return now + kTrialPollInterval;
+  if (const Timestamp end = std::max(whole().pause_end(), probe_interval_end(now).value_or(now)); end > now) return end;
+  const std::size_t allowed = max_events_per_pass(now);
+  if (allowed == 0 || (allowed != kUnlimited && now < shared_.exclusive_pass_until))
+    return now + kExclusivePassPollInterval;
   return shared_.rate.next_time(now);
 }
 
-Gate::Report LockedGate::account(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
+Gate::Report LockedGate::account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
   Gate::Report report;
   const auto tried = static_cast<std::size_t>(std::count_if(outcomes.begin(), outcomes.end(), is_tried));
   pass.events_ -= std::min(pass.events_, tried);
@@ -97,9 +101,11 @@ Gate::Report LockedGate::account(Gate::Pass& pass, std::span<const Outcome> outc
   if (std::exchange(shared_.reported_outages, whole().outages()) != whole().outages() && is_down)
     report.destination = Gate::News::down;
   if (std::exchange(shared_.is_reported_down, is_down) && !is_down) report.destination = Gate::News::back;
-  if (report.destination == Gate::News::down || (tried > 0 && shared_.trial == pass.number_)) shared_.trial_until = {};
+  if (report.destination == Gate::News::down || (tried > 0 && shared_.exclusive_pass_number == pass.number_))
+    shared_.exclusive_pass_until = {};
   if (tried > 0)
-    gate_.own_->was_refused = whole().is_probed() && std::any_of(outcomes.begin(), outcomes.end(), is_outage_of_whole);
+    gate_.own_->was_last_batch_refused =
+        whole().is_probing() && std::any_of(outcomes.begin(), outcomes.end(), is_whole_destination_outage);
   report.endpoints.answered = tried > 0 && !is_down;
   flow().report_changes(report.endpoints, settings_);
   report.attempts = count_attempts(outcomes, now);
@@ -114,7 +120,7 @@ Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Tim
   for (const Outcome& outcome : outcomes) {
     if (is_tried(outcome) && outcome.kind != Kind::delivered) {
       shared_.state.last_error = outcome.reason;
-      shared_.state.last_error_time = to_store(now);
+      shared_.state.last_error_time = to_store_time(now);
     }
     if (!is_failed_attempt(outcome) && outcome.kind != Kind::delivered) continue;
     recent[static_cast<std::size_t>(shared_.attempts++ % recent.size())] = is_failed_attempt(outcome);
@@ -155,14 +161,14 @@ void LockedGate::end_run(const FailureUnit& unit, std::optional<Timestamp> empti
   shared_.is_reported_failing = shared_.is_reported_failing && whole().is_failing();
 }
 
-void LockedGate::show_hanging(const std::shared_ptr<const PausedEndpoint>& delivery) const {
-  std::erase_if(gate_.own_->hanging, [](const auto& one) { return one.expired(); });
-  gate_.own_->hanging.emplace_back(delivery);
+void LockedGate::add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const {
+  std::erase_if(gate_.own_->hanging_deliveries, [](const auto& one) { return one.expired(); });
+  gate_.own_->hanging_deliveries.emplace_back(delivery);
 }
 
-std::vector<PausedEndpoint> LockedGate::hanging() const {
+std::vector<PausedEndpoint> LockedGate::hanging_deliveries() const {
   std::vector<PausedEndpoint> all;
-  for (const auto& one : gate_.own_->hanging)
+  for (const auto& one : gate_.own_->hanging_deliveries)
     if (const auto delivery = one.lock()) all.push_back(*delivery);
   return all;
 }
@@ -195,13 +201,13 @@ void Gate::Pass::reduce(std::size_t events) noexcept {
   shared.rate.give_back(events_ - std::min(events, events_));
   events_ = std::min(events, events_);
   if (events != 0) return;
-  if (shared.trial == number_) shared.trial_until = {};
+  if (shared.exclusive_pass_number == number_) shared.exclusive_pass_until = {};
   gate_ = nullptr;
 }
 
 bool Gate::isolate(Pass& pass, Timestamp now) {
   LockedGate gate(*this);
-  return gate.isolate(pass, gate.follow_store(now));
+  return gate.isolate(pass, gate.flow_time_from_store_time(now));
 }
 
 void Gate::set_probing(Probing probing) {
@@ -217,35 +223,36 @@ bool Gate::is_paused() const { return paused_; }
 
 void Gate::take_only(std::set<std::string> event_types, std::function<void(const PausedEndpoint&)> on_other) {
   const LockedGate gate(*this);
-  shared_->types = std::make_shared<TypeFilter>(std::move(event_types), std::move(on_other));
+  shared_->type_filter = std::make_shared<TypeFilter>(std::move(event_types), std::move(on_other));
 }
 
 void Gate::try_now(Timestamp now) {
   LockedGate gate(*this);
-  gate.flow().try_now(gate.follow_store(now));
+  gate.flow().try_now(gate.flow_time_from_store_time(now));
   shared_->last_unsuccessful_try.reset();
-  if (shared_->single_passes == 0) shared_->trial_until = {};
+  if (shared_->single_event_passes_left == 0) shared_->exclusive_pass_until = {};
 }
 
 Timestamp Gate::next_time(Timestamp now) {
   LockedGate gate(*this);
-  const Timestamp own = gate.follow_store(now);
+  const Timestamp own = gate.flow_time_from_store_time(now);
   const Timestamp next = gate.next_time(own);
-  return next > own ? gate.to_store(next) : now;
+  return next > own ? gate.to_store_time(next) : now;
 }
 
 std::optional<Timestamp> Gate::next_probe(Timestamp now) const {
   LockedGate gate(*this);
-  const std::optional<Timestamp> probe = gate.flow().next_probe(gate.follow_store(now), gate.settings());
-  const std::optional<Timestamp> look = shared_->types ? shared_->types->next_check(now) : std::nullopt;
-  return probe ? std::min(gate.to_store(*probe), look.value_or(Timestamp::max())) : look;
+  const std::optional<Timestamp> probe = gate.flow().next_probe(gate.flow_time_from_store_time(now), gate.settings());
+  const std::optional<Timestamp> look = shared_->type_filter ? shared_->type_filter->next_check(now) : std::nullopt;
+  return probe ? std::min(gate.to_store_time(*probe), look.value_or(Timestamp::max())) : look;
 }
 
 bool Gate::may_deliver(Timestamp now) {
   LockedGate gate(*this);
-  now = gate.follow_store(now);
+  now = gate.flow_time_from_store_time(now);
   const bool is_down = gate.whole().down_since() || probe_interval() > Duration{0};
-  return is_paused() || (!gate.flow().gives_way(now, gate.settings()) && (!is_down || gate.next_time(now) <= now));
+  return is_paused() ||
+         (!gate.flow().yields_to_other_relays(now, gate.settings()) && (!is_down || gate.next_time(now) <= now));
 }
 
 bool Gate::is_down() const { return LockedGate(*this).whole().down_since() || probe_interval() > Duration{0}; }
@@ -261,13 +268,13 @@ DestinationState Gate::state() const {
   const LockedGate gate(*this);
   DestinationState state = shared_->state;
   gate.flow().describe(state, gate.settings());
-  if (shared_->types) shared_->types->describe(state);
-  for (PausedEndpoint& one : gate.hanging()) {
+  if (shared_->type_filter) shared_->type_filter->describe(state);
+  for (PausedEndpoint& one : gate.hanging_deliveries()) {
     state.endpoints.push_back(std::move(one));
     ++state.endpoints_paused;
   }
-  if (const std::optional<Timestamp> held = gate.held_until(shared_->latest.time))
-    state.next_try = std::max(state.next_try, std::optional(gate.to_store(*held)));
+  if (const std::optional<Timestamp> held = gate.probe_interval_end(shared_->latest.time))
+    state.next_try = std::max(state.next_try, std::optional(gate.to_store_time(*held)));
   return state;
 }
 

@@ -23,15 +23,15 @@ struct Gate::Shared {
   const BreakerOptions pauses;
   RateLimit rate;
   DestinationFlow flow;
-  std::shared_ptr<TypeFilter> types;
-  Moment latest{};
+  std::shared_ptr<TypeFilter> type_filter;
+  SequencedTime latest{};
 
   /// The number of the pass that has the destination to itself. Only one pass at a time is given out while the
   /// destination is probed or ramps up, or for an event that may crash the relay. Other workers wait for that pass
-  /// until `trial_until` at most.
-  std::uint64_t trial{0};
-  Timestamp trial_until{};
-  unsigned single_passes{0};  ///< This many further passes are for one event each. See Gate::isolate().
+  /// until `exclusive_pass_until` at most.
+  std::uint64_t exclusive_pass_number{0};
+  Timestamp exclusive_pass_until{};
+  unsigned single_event_passes_left{0};  ///< This many further passes are for one event each. See Gate::isolate().
   std::optional<Timestamp>
       last_unsuccessful_try;  ///< The last attempts without a success. A probe interval counts from then.
 
@@ -49,9 +49,9 @@ struct Gate::Shared {
 /// What holds for one store's gate alone. The shared mutex guards it.
 struct Gate::Own {
   Probing probing;
-  Duration clock_offset{0};                                  ///< See FlowSettings.
-  bool was_refused{false};                                   ///< Its last batch found the destination unavailable.
-  std::vector<std::weak_ptr<const PausedEndpoint>> hanging;  ///< See LockedGate::show_hanging().
+  Duration clock_offset{0};            ///< See FlowSettings.
+  bool was_last_batch_refused{false};  ///< Its last batch found the destination unavailable.
+  std::vector<std::weak_ptr<const PausedEndpoint>> hanging_deliveries;  ///< See LockedGate::add_hanging_delivery().
 };
 
 /// Holds a gate's lock for as long as it lives, and gives access to the state behind it. The Gate's own methods take
@@ -72,30 +72,30 @@ class LockedGate {
   [[nodiscard]] FlowControl& whole() const noexcept { return shared_.flow.whole(); }
   [[nodiscard]] const FlowSettings& settings() const noexcept { return settings_; }
   /// Returns the flow control's time for this time of the store.
-  Timestamp follow_store(Timestamp now) noexcept;
-  [[nodiscard]] Timestamp to_store(Timestamp time) const noexcept { return time - settings_.clock_offset; }
+  Timestamp flow_time_from_store_time(Timestamp now) noexcept;
+  [[nodiscard]] Timestamp to_store_time(Timestamp time) const noexcept { return time - settings_.clock_offset; }
   /// Returns the next moment, at this time of the flow control.
-  Moment tick(Timestamp time) noexcept {
+  SequencedTime next_sequenced_time(Timestamp time) noexcept {
     return shared_.latest = {std::max(shared_.latest.time, time), shared_.latest.number + 1};
   }
 
   /// These three work like the methods of Gate with the same names, but take the flow control's time.
-  [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowUse& use, Timestamp now);
+  [[nodiscard]] Gate::Pass admit(std::size_t most, const WindowOccupancy& use, Timestamp now);
   [[nodiscard]] bool isolate(Gate::Pass& pass, Timestamp now);
   [[nodiscard]] Timestamp next_time(Timestamp now);
   /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
-  Gate::Report account(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
+  Gate::Report account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
   void end_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
   /// Lists a delivery that hangs among the gate's endpoints that are down, for as long as `delivery` lives. This is
   /// only for display, and holds back no event.
-  void show_hanging(const std::shared_ptr<const PausedEndpoint>& delivery) const;
-  [[nodiscard]] std::vector<PausedEndpoint> hanging() const;
+  void add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const;
+  [[nodiscard]] std::vector<PausedEndpoint> hanging_deliveries() const;
   /// Returns when the probe interval ends; nullopt when there is none, or it is over.
-  [[nodiscard]] std::optional<Timestamp> held_until(Timestamp now) const noexcept;
+  [[nodiscard]] std::optional<Timestamp> probe_interval_end(Timestamp now) const noexcept;
 
  private:
   /// Returns how many events a pass may be for. Unless that is kUnlimited, one worker at a time gets one.
-  [[nodiscard]] std::size_t allowance(Timestamp now) const noexcept;
+  [[nodiscard]] std::size_t max_events_per_pass(Timestamp now) const noexcept;
   [[nodiscard]] Gate::Attempts count_attempts(std::span<const Outcome> outcomes, Timestamp now);
   void add_to_tally(std::span<const Outcome> outcomes, Timestamp now);
 

@@ -16,7 +16,7 @@ namespace waybill {
 namespace {
 
 /// The log repeats its warning of an outage at this interval, and not at each probe.
-constexpr Duration kRemindEvery = std::chrono::minutes{1};
+constexpr Duration kOutageWarningInterval = std::chrono::minutes{1};
 
 bool any_glob_matches(const std::vector<std::string>& globs, std::string_view text) {
   return std::any_of(globs.begin(), globs.end(), [&](const std::string& glob) { return glob_match(glob, text); });
@@ -55,7 +55,7 @@ std::optional<Duration> delay_of_released_event(const Gate& gate, const Endpoint
 Duration delivery_duration(const EndedEvents::Times& times) { return std::max(Duration{0}, times.ended - times.begun); }
 
 /// Calls the observer once for each group of adjacent events whose deliveries took about equally long.
-void notify_observer(const EndedEvents& ended, Timestamp zero, const Outcomes& done) {
+void notify_observer(const EndedEvents& ended, Timestamp zero, const PendingSettlements& done) {
   constexpr Duration kAlike = std::chrono::milliseconds{20};
   for (std::size_t first = 0, end = 0; first < ended.events.size(); first = end) {
     const Duration took = delivery_duration(ended.times[first]);
@@ -69,21 +69,21 @@ void notify_observer(const EndedEvents& ended, Timestamp zero, const Outcomes& d
 
 }  // namespace
 
-void Outcomes::add(Settlement settlement, std::size_t route, const std::string& event_type) {
+void PendingSettlements::add(Settlement settlement, std::size_t route, const std::string& event_type) {
   settlements.push_back(std::move(settlement));
   origins.push_back({route, event_type});
 }
 
 // The due time stays, so that a scheduled or retried event keeps its place in the order.
-void Outcomes::release(const Event& event) {
+void PendingSettlements::release(const Event& event) {
   add(Settlement{token_of(event), Command::release, event.next_retry_time, {}, false}, SIZE_MAX, event.event_type);
   ++counts.released;
 }
 
-Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries) {
+Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries) {
   const bool waits = options.waits_while_failing && holds_retries;
   return {.while_failing = waits,
-          .while_suspect = waits && policy.attempts() > flow_constants::kAttemptsThatProveBad,
+          .while_suspect = waits && policy.attempts() > flow_constants::kPoisonEventAttempts,
           .in_proportion = options.probes_in_proportion && holds_retries};
 }
 
@@ -91,12 +91,12 @@ bool is_critical(const RelayOptions& options, std::string_view event_type) {
   return any_glob_matches(options.critical, event_type);
 }
 
-bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type) {
+bool cancels_dead_event(const RelayOptions& options, const Route* route, std::string_view event_type) {
   return ((route != nullptr && route->cancel_dead) || any_glob_matches(options.cancel_dead, event_type)) &&
          !is_critical(options, event_type);
 }
 
-void Judge::judge(EndedEvents& ended, Timestamp zero, Outcomes& done) {
+void OutcomeSettler::settle_outcomes(EndedEvents& ended, Timestamp zero, PendingSettlements& done) {
   const auto by_end = [](const auto& a, const auto& b) { return a.ended < b.ended; };
   const Timestamp now = zero + std::max_element(ended.times.begin(), ended.times.end(), by_end)->ended;
   log_report(report(ended, now), now);
@@ -105,15 +105,16 @@ void Judge::judge(EndedEvents& ended, Timestamp zero, Outcomes& done) {
   const std::size_t first = done.settlements.size();
   const EndpointLimits* const limits = ended.terms.pass->endpoints().get();
   for (std::size_t at = 0; at < ended.events.size(); ++at)
-    add_settlement({zero + ended.times[at].ended, delivery_duration(ended.times[at]), limits, ended.terms.may_wait},
-                   ended.events[at], ended.outcomes[at], done);
+    add_settlement(
+        {zero + ended.times[at].ended, delivery_duration(ended.times[at]), limits, ended.terms.was_failing_at_claim},
+        ended.events[at], ended.outcomes[at], done);
   for (const std::size_t at : ended.superseded) done.origins[first + at].is_superseded = true;
 }
 
 // A 502 or a timeout can mean that the receiver is down, or that this one event upsets it. If the endpoint is not down
 // by now, the outcome becomes `retry`, and so may cost an attempt. A probe of a destination that was down at the claim
 // is spared, unless the event has failed before while others were delivered.
-Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
+Gate::Report OutcomeSettler::report(EndedEvents& ended, Timestamp now) const {
   LockedGate gate(*route_.gate);
   for (std::size_t at = 0; at < ended.events.size(); ++at) {
     Outcome& outcome = ended.outcomes[at];
@@ -123,13 +124,14 @@ Gate::Report Judge::report(EndedEvents& ended, Timestamp now) const {
     outcome.kind = Outcome::Kind::retry;
     outcome.maybe_all = false;
   }
-  return gate.account(*ended.terms.pass, ended.outcomes, gate.tick(now + gate.settings().clock_offset).time);
+  return gate.account_outcomes(*ended.terms.pass, ended.outcomes,
+                               gate.next_sequenced_time(now + gate.settings().clock_offset).time);
 }
 
 // Adjacent events with the same type and outcome are counted in one call.
-void Judge::report_metrics(const EndedEvents& ended, Timestamp zero) const {
+void OutcomeSettler::report_metrics(const EndedEvents& ended, Timestamp zero) const {
   const std::vector<Event>& events = ended.events;
-  ITelemetry& telemetry = setting_.telemetry;
+  ITelemetry& telemetry = dependencies_.telemetry;
   std::vector<Duration> lengths;
   for (const EndedEvents::Times& times : ended.times)
     if (times.has_begun && !times.is_batched_with_previous) lengths.push_back(delivery_duration(times));
@@ -145,7 +147,7 @@ void Judge::report_metrics(const EndedEvents& ended, Timestamp zero) const {
   if (!ages.empty()) telemetry.observe("event_age_at_delivery_seconds", {route_.name}, ages);
 }
 
-void Judge::log_report(const Gate::Report& report, Timestamp now) {
+void OutcomeSettler::log_report(const Gate::Report& report, Timestamp now) {
   const Gate::News news = report.destination;
   if (report.attempts == Gate::Attempts::recovered)
     log(LogLevel::info, route_.name + " takes events again");
@@ -168,20 +170,21 @@ void Judge::log_report(const Gate::Report& report, Timestamp now) {
     log(LogLevel::warning, route_.name + " is unavailable for " + one.name + ": " + one.error + "; next try at " +
                                format_time(one.next_try));
   if (news == Gate::News::down || !report.endpoints.paused.empty())
-    setting_.telemetry.count("destination_unavailable_total", {route_.name}, 1);
+    dependencies_.telemetry.count("destination_unavailable_total", {route_.name}, 1);
   if (news != Gate::News::down) return;
   const DestinationState state = route_.gate->state();
-  if (outage_warned_at_ >= state.down_since && std::chrono::abs(now - outage_warned_at_.value_or(now)) < kRemindEvery)
+  if (outage_warned_at_ >= state.down_since &&
+      std::chrono::abs(now - outage_warned_at_.value_or(now)) < kOutageWarningInterval)
     return;
   outage_warned_at_ = now;
   log(LogLevel::warning, route_.name + " is unavailable: " + state.last_error +
                              (state.next_try ? "; next try at " + format_time(*state.next_try) : std::string{}));
 }
 
-void Judge::add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
-                           Outcomes& done) {
+void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
+                                    PendingSettlements& done) {
   Settlement settlement{token_of(event), Command::succeed, std::nullopt, outcome.reason,
-                        cancels_dead(setting_.options, &route_, event.event_type)};
+                        cancels_dead_event(dependencies_.options, &route_, event.event_type)};
   switch (outcome.kind) {
     case Outcome::Kind::delivered:
       ++done.counts.delivered;
@@ -192,11 +195,11 @@ void Judge::add_settlement(const AttemptContext& attempted, const Event& event, 
       const std::int32_t attempts = attempts_for(attempted, event, outcome);
       if (attempts == 0) return settle_without_attempt(attempted, event, outcome, done);
       settlement.command = Command::fail;
-      if (setting_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
+      if (dependencies_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
         settlement.charge = {attempts, event.max_retry_count};
-      if (attempts == 1 && !is_fatal(event, outcome))
+      if (attempts == 1 && !makes_event_dead(event, outcome))
         settlement.next_retry_time =
-            route_.retry.next_time(attempted.now, event.retry_count + 1, setting_.random(), outcome.retry_after);
+            route_.retry.next_time(attempted.now, event.retry_count + 1, dependencies_.random(), outcome.retry_after);
       break;
     }
     case Outcome::Kind::rejected:
@@ -219,16 +222,17 @@ void Judge::add_settlement(const AttemptContext& attempted, const Event& event, 
   if (dies) done.origins.back().event_no = event.event_no;
 }
 
-std::int32_t Judge::attempts_for(const AttemptContext& attempted, const Event& event, const Outcome& outcome) const {
-  if (!setting_.options.waits_while_failing) return 1;
+std::int32_t OutcomeSettler::attempts_for(const AttemptContext& attempted, const Event& event,
+                                          const Outcome& outcome) const {
+  if (!dependencies_.options.waits_while_failing) return 1;
   const LockedGate gate(*route_.gate, &route_.retry);
   const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
   const bool is_failing = flow.is_failing() || gate.whole().is_failing();
-  return flow.attempts_for(event, outcome, attempted.may_wait && is_failing, gate.settings());
+  return flow.attempts_for(event, outcome, attempted.was_failing_at_claim && is_failing, gate.settings());
 }
 
-void Judge::settle_unsent_or_refused(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
-                                     Outcomes& done) {
+void OutcomeSettler::settle_unsent_or_refused(const AttemptContext& attempted, const Event& event,
+                                              const Outcome& outcome, PendingSettlements& done) {
   if (is_ambiguous_failure(outcome)) {
     ++done.counts.released;
     return settle_without_attempt(attempted, event, outcome, done);
@@ -241,8 +245,8 @@ void Judge::settle_unsent_or_refused(const AttemptContext& attempted, const Even
 // The event gets a new due time, which puts it behind the other events, so that the next probe is a different one. If
 // possible it is recorded as failed at a cost of 0 attempts. Claims then treat it as a retry, which the gate can hold
 // back during an outage and release after the first delivery, without another write to its row.
-void Judge::settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
-                                   Outcomes& done) {
+void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
+                                            PendingSettlements& done) {
   Settlement settlement{token_of(event), Command::fail, {}, outcome.reason, false, route_.name, attempted.took};
   if (outcome.of_handler && event.retry_count == 0) settlement.reason += detail::kUncounted;
   const bool is_held_by_gate = outcome.kind == Outcome::Kind::retry || probing_.in_proportion;
@@ -252,7 +256,7 @@ void Judge::settle_without_attempt(const AttemptContext& attempted, const Event&
     const FlowControl& flow = gate.flow().flow_control_for(event, outcome);
     std::optional<Duration> wait = flow.delay_without_attempt(event, outcome, gate.settings());
     repeats = outcome.never_counts ? flow.repeated_refusals_of(event) : 0;
-    if (is_held_by_gate && setting_.holds_retries && event.retry_count < event.max_retry_count) {
+    if (is_held_by_gate && dependencies_.holds_retries && event.retry_count < event.max_retry_count) {
       settlement.charge = {0, event.max_retry_count};
     } else {
       // Either the gate holds no such retries, or recording a failure would cost an attempt or make the event dead. So
@@ -271,8 +275,8 @@ void Judge::settle_without_attempt(const AttemptContext& attempted, const Event&
   done.add(std::move(settlement), route_index_, event.event_type);
 }
 
-void Judge::log(LogLevel level, const std::string& line) const {
-  if (setting_.log) setting_.log(level, line);
+void OutcomeSettler::log(LogLevel level, const std::string& line) const {
+  if (dependencies_.log) dependencies_.log(level, line);
 }
 
 }  // namespace waybill

@@ -8,7 +8,7 @@
 namespace waybill {
 
 /// Collects the settlements that have yet to be recorded in the store.
-struct Outcomes {
+struct PendingSettlements {
   /// What metrics and logs need to know about the event of one settlement.
   struct Origin {
     std::size_t route;
@@ -29,12 +29,12 @@ struct Outcomes {
 };
 
 /// Returns which rules of the flow control these options turn on. `holds_retries` is that of StoreTraits.
-[[nodiscard]] Probing probing_of(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
+[[nodiscard]] Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
 
 /// Returns whether events of this type are never cancelled automatically.
 [[nodiscard]] bool is_critical(const RelayOptions& options, std::string_view event_type);
 /// Returns whether a dead event of this type is cancelled. The route may be nullptr.
-[[nodiscard]] bool cancels_dead(const RelayOptions& options, const Route* route, std::string_view event_type);
+[[nodiscard]] bool cancels_dead_event(const RelayOptions& options, const Route* route, std::string_view event_type);
 
 /// Decides what each outcome of one route means for its event, and reports it to metrics and the log.
 /// Thread-compatible.
@@ -49,9 +49,9 @@ struct Outcomes {
 ///
 /// This happens in the relay's step, and not when the delivery ends. By then the requests that ran at the same time
 /// have often shown whether the endpoint is down. The top of flow_control.hpp follows a 429 from start to end.
-class Judge {
+class OutcomeSettler {
  public:
-  struct Setting {
+  struct Dependencies {
     const RelayOptions& options;
     const std::function<double()>& random;
     ITelemetry& telemetry;
@@ -60,44 +60,45 @@ class Judge {
   };
 
   /// The route, and what the setting refers to, must outlive it. `place` is the route's index.
-  Judge(const Route& route, std::size_t place, Setting setting)
+  OutcomeSettler(const Route& route, std::size_t place, Dependencies setting)
       : route_(route),
         route_index_(place),
-        setting_(setting),
-        probing_(probing_of(setting.options, route.retry, setting.holds_retries)) {
+        dependencies_(setting),
+        probing_(probing_rules_for(setting.options, route.retry, setting.holds_retries)) {
     if (route.transport) route.gate->set_probing(probing_);
   }
 
   /// Reports the outcomes to the gate, and adds one settlement for each event to `done`. `zero` is the store's time
   /// when the window's stopwatch showed 0.
-  void judge(EndedEvents& ended, Timestamp zero, Outcomes& done);
+  void settle_outcomes(EndedEvents& ended, Timestamp zero, PendingSettlements& done);
 
  private:
   struct AttemptContext {
     Timestamp now;
     Duration took;
     const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
-    bool may_wait;                 ///< See ClaimTerms.
+    bool was_failing_at_claim;     ///< See ClaimSettings.
   };
 
   /// Adds the settlement for one event to `done`.
-  void add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome, Outcomes& done);
+  void add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
+                      PendingSettlements& done);
   [[nodiscard]] Gate::Report report(EndedEvents& ended, Timestamp now) const;
   [[nodiscard]] std::int32_t attempts_for(const AttemptContext& attempted, const Event& event,
                                           const Outcome& outcome) const;
   /// Settles an event whose outcome is `unavailable` or `not_attempted`.
   void settle_unsent_or_refused(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
-                                Outcomes& done);
+                                PendingSettlements& done);
   /// Settles an event that has failed without losing an attempt, as after a 429.
   void settle_without_attempt(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
-                              Outcomes& done);
+                              PendingSettlements& done);
   void report_metrics(const EndedEvents& ended, Timestamp zero) const;
   void log_report(const Gate::Report& report, Timestamp now);
   void log(LogLevel level, const std::string& line) const;
 
   const Route& route_;
   std::size_t route_index_;
-  Setting setting_;
+  Dependencies dependencies_;
   Probing probing_;
   std::optional<Timestamp> outage_warned_at_;  ///< When the log last warned of an outage.
   ConsecutiveDeadLetters consecutive_dead_;

@@ -9,9 +9,10 @@
 namespace waybill {
 
 ClockReading StepDetector::read(Timestamp now, std::optional<Duration> steady) noexcept {
-  last_ = Pair{now, steady.value_or(Duration{0})};
-  if (!accepted_) return {now, now};
-  return {now, steady ? accepted_->now + (*steady - accepted_->steady) : std::max(accepted_->now, now)};
+  last_reading_ = Pair{now, steady.value_or(Duration{0})};
+  if (!accepted_reading_) return {now, now};
+  return {now, steady ? accepted_reading_->now + (*steady - accepted_reading_->steady)
+                      : std::max(accepted_reading_->now, now)};
 }
 
 Duration Lease::heartbeat_interval(Duration length) noexcept {

@@ -18,17 +18,17 @@
 namespace waybill {
 namespace {
 
-constexpr std::size_t kLongestAggregateId = 64;
-constexpr const char* kRunPrefix = "failures of ";
+constexpr std::size_t kMaxOutageAggregateIdLength = 64;
+constexpr const char* kFailureRunKeyPrefix = "failures of ";
 
-JsonLine outage_line() { return JsonLine(JsonLine::OnBadUtf8::replace, 256); }
+JsonObjectWriter new_outage_json_line() { return JsonObjectWriter(JsonObjectWriter::OnBadUtf8::replace, 256); }
 
-void put_outage_time(JsonLine& line, std::string_view key, std::optional<Timestamp> time) {
+void put_outage_time(JsonObjectWriter& line, std::string_view key, std::optional<Timestamp> time) {
   if (time) line.text(key, format_time(*time));
 }
 
-std::string run_text(const std::string& key, const EndpointFailureRun& one) {
-  JsonLine line = outage_line();
+std::string failure_run_to_json(const std::string& key, const EndpointFailureRun& one) {
+  JsonObjectWriter line = new_outage_json_line();
   line.text("key", key);
   line.text("condition", one.run.is_failing ? "failing" : "suspect");
   put_outage_time(line, "first", one.run.since);
@@ -41,7 +41,7 @@ std::string run_text(const std::string& key, const EndpointFailureRun& one) {
   return std::move(line).finish();
 }
 
-void read_run_member(std::string_view key, const std::string& value, EndpointFailureRun& one) {
+void read_failure_run_field(std::string_view key, const std::string& value, EndpointFailureRun& one) {
   if (key == "condition") one.run.is_failing = value == "failing";
   if (key == "first") one.run.since = parse_time(value).value_or(Timestamp{});
   if (key == "joined") one.run.joined = parse_time(value).value_or(Timestamp{});
@@ -57,14 +57,14 @@ void read_run_member(std::string_view key, const std::string& value, EndpointFai
   read_field("routing_key", one.unit.fields.routing_key, one.unit.endpoint.routing_key);
 }
 
-std::string outages_text(const StoredOutages& outages) {
+std::string serialize_outages(const StoredOutages& outages) {
   std::string text;
   for (const StoredOutage& one : outages) {
     if (one.failures) {
-      text.append(run_text(one.key, *one.failures)) += '\n';
+      text.append(failure_run_to_json(one.key, *one.failures)) += '\n';
       continue;
     }
-    JsonLine line = outage_line();
+    JsonObjectWriter line = new_outage_json_line();
     line.text("key", one.key);
     line.text("destination", one.destination);
     put_outage_time(line, "since", one.since);
@@ -97,10 +97,10 @@ StoredOutages parse_outages(std::string_view text) {
       if (key == "ended") one.ended = parse_time(value);
       if (key == "ended_by") one.ended_by = value;
       if (key == "condition") one.failures.emplace();
-      if (one.failures) read_run_member(key, value, *one.failures);
+      if (one.failures) read_failure_run_field(key, value, *one.failures);
     }
     // An earlier release that rewrites the note keeps only the key of a run.
-    if (!one.key.empty() && one.key.starts_with(kRunPrefix) == one.failures.has_value())
+    if (!one.key.empty() && one.key.starts_with(kFailureRunKeyPrefix) == one.failures.has_value())
       outages.push_back(std::move(one));
   }
   return outages;
@@ -108,7 +108,7 @@ StoredOutages parse_outages(std::string_view text) {
 
 /// JSON, by relays with `pause_after` or `on-failing=wait`. Lost: outages are timed from the start again, and a pending
 /// `paused` or `resumed` event is never appended.
-constexpr Note<StoredOutages> kOutagesNote{"outages", parse_outages, outages_text};
+constexpr Note<StoredOutages> kOutagesNote{"outages", parse_outages, serialize_outages};
 
 /// The numbers of both events of an outage begin with this text.
 std::string outage_event_no_prefix(const Outage& outage) {
@@ -118,7 +118,7 @@ std::string outage_event_no_prefix(const Outage& outage) {
 
 NewEvent outage_event(const StoredOutage& outage, bool is_end) {
   const std::size_t colon = outage.key.find(':');
-  JsonLine payload = outage_line();
+  JsonObjectWriter payload = new_outage_json_line();
   payload.text("kind", std::string_view(outage.key).substr(0, colon));
   payload.text("name", std::string_view(outage.key).substr(colon + 1));
   payload.text("destination", outage.destination);
@@ -131,7 +131,7 @@ NewEvent outage_event(const StoredOutage& outage, bool is_end) {
   }
   const std::string type(is_end ? kResumedEventType : kPausedEventType);
   // Two long keys with one start share an aggregate, which only orders their events together.
-  const OrderingKey about{"waybill.destination", utf8::clip(outage.key, kLongestAggregateId)};
+  const OrderingKey about{"waybill.destination", utf8::clip(outage.key, kMaxOutageAggregateIdLength)};
   NewEvent event = new_event(outage_event_no_prefix(outage) + (is_end ? "-resumed" : "-paused"), about, type,
                              std::move(payload).finish());
   event.topic = type;
@@ -209,14 +209,15 @@ void FailureRun::merge(const FailureRun& other) noexcept {
 EndpointFailureRuns stored_failure_runs(const StoredOutages& outages, const std::string& key) {
   EndpointFailureRuns runs;
   for (const StoredOutage& one : outages)
-    if (one.failures && one.key == kRunPrefix + key) runs.push_back(*one.failures);
+    if (one.failures && one.key == kFailureRunKeyPrefix + key) runs.push_back(*one.failures);
   return runs;
 }
 
 void set_stored_failure_runs(StoredOutages& outages, const std::string& key, const EndpointFailureRuns& runs) {
   if (stored_failure_runs(outages, key) == runs) return;
-  std::erase_if(outages, [&](const StoredOutage& one) { return one.key == kRunPrefix + key; });
-  for (const EndpointFailureRun& run : runs) outages.emplace_back(StoredOutage{{kRunPrefix + key}}).failures = run;
+  std::erase_if(outages, [&](const StoredOutage& one) { return one.key == kFailureRunKeyPrefix + key; });
+  for (const EndpointFailureRun& run : runs)
+    outages.emplace_back(StoredOutage{{kFailureRunKeyPrefix + key}}).failures = run;
 }
 
 bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit, bool counts_dead) {

@@ -24,7 +24,8 @@ constexpr std::size_t kMaxStoredFailureRuns = 20;
 EndpointFailureRuns lasting_failure_runs(const LockedGate& gate, bool were_noted) {
   EndpointFailureRuns runs;
   gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
-    if (flow.is_run_lasting() && flow.is_run_stored() == were_noted && runs.size() < kMaxStoredFailureRuns)
+    if (flow.is_failure_run_lasting() && flow.is_failure_run_stored() == were_noted &&
+        runs.size() < kMaxStoredFailureRuns)
       runs.push_back({unit, shifted(*flow.run(), -gate.settings().clock_offset)});
   });
   return runs;
@@ -85,7 +86,7 @@ class OutageWatch::Impl {
   bool look(IEventRepository& store, Duration stopwatch, bool at_once);
   [[nodiscard]] std::optional<Duration> next_look() const {
     if (needs_check_) return next_check_at_;
-    return has_failure_runs_ ? std::optional(next_runs_check_at_) : std::nullopt;
+    return has_failure_runs_ ? std::optional(next_failure_runs_check_at_) : std::nullopt;
   }
   void expect_news() noexcept { needs_check_ = true; }
 
@@ -104,28 +105,28 @@ class OutageWatch::Impl {
 
   [[nodiscard]] bool is_due(Duration stopwatch);
   void update_outages(StoredOutages& outages, Timestamp now);
-  static void count_failure(WatchedDestination& one, StoredOutages& outages, Timestamp now);
+  static void begin_or_pause_outage(WatchedDestination& one, StoredOutages& outages, Timestamp now);
   [[nodiscard]] bool apply_outages_to_gates(Timestamp now);
   [[nodiscard]] bool end_runs_without_failed_events(IEventRepository& store, Timestamp now, Duration stopwatch);
-  [[nodiscard]] Duration runs_check_interval(Timestamp now) const;
+  [[nodiscard]] Duration failure_runs_check_interval(Timestamp now) const;
   void warn(const std::exception& error);
 
   LogSink log_;
-  std::vector<WatchedDestination> watched_;
+  std::vector<WatchedDestination> watched_destinations_;
   StoredOutages outages_;         ///< The outages of the note, plus those that the store has refused to add to it.
   bool needs_check_{true};        ///< Another check is needed at `next_check_at_`, as at the start.
   bool has_store_failed_{false};  ///< The last check could not read or write the record.
   Duration next_check_at_{Duration::min()};
   bool has_failure_runs_{false};  ///< A gate has a run of failures, which another relay may end.
-  Duration next_runs_check_at_{
+  Duration next_failure_runs_check_at_{
       Duration::min()};  ///< When the record is read again to see whether those runs have ended.
-  Duration next_search_at_{Duration::min()};
-  std::string warning_;
+  Duration next_failed_events_search_at_{Duration::min()};
+  std::string last_warning_;
 };
 
 void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
   std::unordered_map<const Gate*, const WatchedDestination*> before;
-  for (const WatchedDestination& one : watched_) before.emplace(one.gate.get(), &one);
+  for (const WatchedDestination& one : watched_destinations_) before.emplace(one.gate.get(), &one);
   std::vector<WatchedDestination> watched(destinations.size());
   for (std::size_t at = 0; at < watched.size(); ++at) {
     WatchedDestination& one = watched[at];
@@ -137,7 +138,7 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
     one.unstored_outage_since = known->second->unstored_outage_since;
     one.runs = known->second->runs;
   }
-  watched_ = std::move(watched);
+  watched_destinations_ = std::move(watched);
   needs_check_ = true;
   next_check_at_ = Duration::min();
 }
@@ -145,7 +146,7 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
 bool OutageWatch::Impl::is_due(Duration stopwatch) {
   bool is_urgent = false;
   has_failure_runs_ = false;
-  for (WatchedDestination& one : watched_) {
+  for (WatchedDestination& one : watched_destinations_) {
     one.latest = one.gate->tally();
     needs_check_ = needs_check_ || one.has_delivered() || one.has_failed();
     if (const LockedGate gate(*one.gate); gate.settings().probing.while_failing) {
@@ -161,10 +162,10 @@ bool OutageWatch::Impl::is_due(Duration stopwatch) {
     is_urgent = is_urgent || begins || (one.has_outage && one.has_delivered());
   }
   return (is_urgent && !has_store_failed_) || (needs_check_ && stopwatch >= next_check_at_) ||
-         (has_failure_runs_ && stopwatch >= next_runs_check_at_);
+         (has_failure_runs_ && stopwatch >= next_failure_runs_check_at_);
 }
 
-void OutageWatch::Impl::count_failure(WatchedDestination& one, StoredOutages& outages, Timestamp now) {
+void OutageWatch::Impl::begin_or_pause_outage(WatchedDestination& one, StoredOutages& outages, Timestamp now) {
   constexpr std::size_t kLongestError = 200;
   StoredOutage* outage = current_outage(outages, one.key);
   if (outage == nullptr)
@@ -182,9 +183,9 @@ void OutageWatch::Impl::count_failure(WatchedDestination& one, StoredOutages& ou
 }
 
 void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
-  for (WatchedDestination& one : watched_) {
+  for (WatchedDestination& one : watched_destinations_) {
     if (one.has_delivered()) (void)end_outage(outages, one.key, now, {});
-    if (one.pause_after && one.has_failed()) count_failure(one, outages, now);
+    if (one.pause_after && one.has_failed()) begin_or_pause_outage(one, outages, now);
     if (one.gate->probing().while_failing)
       set_stored_failure_runs(outages, one.key,
                               failure_runs_to_store(*one.gate, stored_failure_runs(outages, one.key), now));
@@ -195,17 +196,17 @@ void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
 bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, Timestamp now, Duration stopwatch) {
   constexpr Pacing kSearchPacing{200, std::chrono::seconds{2}, std::chrono::minutes{10}};
   constexpr std::size_t kMostAsked = 20;
-  if (stopwatch < next_search_at_) return false;
+  if (stopwatch < next_failed_events_search_at_) return false;
   bool has_ended = false;
-  for (const WatchedDestination& one : watched_) {
+  for (const WatchedDestination& one : watched_destinations_) {
     if (!one.has_failed_events || !one.gate->probing().while_failing) continue;
     std::vector<std::pair<FailureUnit, bool>> idle;
     Timestamp asked_at;
     {
       LockedGate gate(*one.gate);
-      asked_at = gate.follow_store(now);
+      asked_at = gate.flow_time_from_store_time(now);
       gate.flow().for_each([&](const FailureUnit& unit, const FlowControl& flow) {
-        if (flow.lacks_probe(asked_at) && idle.size() < kMostAsked) idle.emplace_back(unit, flow.is_failing());
+        if (flow.is_probe_overdue(asked_at) && idle.size() < kMostAsked) idle.emplace_back(unit, flow.is_failing());
       });
     }
     for (const auto& [unit, is_failing] : idle)
@@ -213,15 +214,15 @@ bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, 
         LockedGate(*one.gate).end_run(unit, asked_at);
         has_ended = true;
       }
-    if (!idle.empty()) next_search_at_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
+    if (!idle.empty()) next_failed_events_search_at_ = stopwatch + kSearchPacing.pause_after(store.now() - now);
   }
   return has_ended;
 }
 
 // The interval grows with the flow control's pauses, so that long trouble costs few reads of the store.
-Duration OutageWatch::Impl::runs_check_interval(Timestamp now) const {
+Duration OutageWatch::Impl::failure_runs_check_interval(Timestamp now) const {
   std::optional<Duration> shortest;
-  for (const WatchedDestination& one : watched_) {
+  for (const WatchedDestination& one : watched_destinations_) {
     const LockedGate gate(*one.gate);
     gate.flow().for_each([&](const FailureUnit&, const FlowControl& flow) {
       const Duration pause = flow.pause(now + gate.settings().clock_offset, gate.settings());
@@ -233,7 +234,7 @@ Duration OutageWatch::Impl::runs_check_interval(Timestamp now) const {
 
 bool OutageWatch::Impl::apply_outages_to_gates(Timestamp now) {
   bool has_opened = false;
-  for (WatchedDestination& one : watched_) {
+  for (WatchedDestination& one : watched_destinations_) {
     const StoredOutage* outage = current_outage(outages_, one.key);
     one.has_outage = outage != nullptr;
     one.unstored_outage_since = has_store_failed_ && outage != nullptr ? std::optional(outage->since) : std::nullopt;
@@ -254,10 +255,10 @@ bool OutageWatch::Impl::apply_outages_to_gates(Timestamp now) {
 
 // A database user who may not read the notes can deliver all the same, and needs no warning without the option.
 void OutageWatch::Impl::warn(const std::exception& error) {
-  const bool is_used = std::any_of(watched_.begin(), watched_.end(),
+  const bool is_used = std::any_of(watched_destinations_.begin(), watched_destinations_.end(),
                                    [](const WatchedDestination& one) { return one.pause_after.has_value(); });
-  if (is_used && log_ && std::exchange(warning_, error.what()) != error.what())
-    log_(LogLevel::warning, "an outage can't be noted or told yet, which is tried again: " + warning_);
+  if (is_used && log_ && std::exchange(last_warning_, error.what()) != error.what())
+    log_(LogLevel::warning, "an outage can't be noted or told yet, which is tried again: " + last_warning_);
 }
 
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
@@ -266,7 +267,8 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     return gate.settings().probing.while_failing && !lasting_failure_runs(gate, false).empty();
   };
   // The last check before the relay stops is forced only if there is an outage or a run of failures to write about.
-  const bool is_last = at_once && (!outages_.empty() || std::any_of(watched_.begin(), watched_.end(), has_run));
+  const bool is_last = at_once && (!outages_.empty() ||
+                                   std::any_of(watched_destinations_.begin(), watched_destinations_.end(), has_run));
   if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
   const auto is_unannounced = [](const StoredOutage& one) { return one.needs_announcement(); };
   std::optional<Timestamp> now;
@@ -277,7 +279,7 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     now = store.now();
     outages_ = edit_outages(store, [&](StoredOutages& outages) { update_outages(outages, *now); });
     has_store_failed_ = false;
-    for (WatchedDestination& one : watched_) {
+    for (WatchedDestination& one : watched_destinations_) {
       one.noted = one.latest;
       if (!one.gate->probing().while_failing) continue;
       one.runs = stored_failure_runs(outages_, one.key);
@@ -286,7 +288,7 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
     has_announced = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
     announce_outages(store, outages_, log_);
     has_changed_gates = end_runs_without_failed_events(store, *now, stopwatch) || has_changed_gates;
-    warning_.clear();
+    last_warning_.clear();
   } catch (const std::exception& error) {
     warn(error);
     has_announced = false;
@@ -295,7 +297,7 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
   const bool has_work_left = std::any_of(outages_.begin(), outages_.end(), is_unannounced);
   needs_check_ = has_work_left || has_changed_gates || (has_store_failed_ && !outages_.empty());
   next_check_at_ = stopwatch + std::chrono::seconds{1};
-  next_runs_check_at_ = stopwatch + runs_check_interval(now.value_or(Timestamp{}));
+  next_failure_runs_check_at_ = stopwatch + failure_runs_check_interval(now.value_or(Timestamp{}));
   return (now && apply_outages_to_gates(*now)) || has_announced || has_changed_gates;
 }
 
@@ -314,7 +316,7 @@ void OutageWatch::follow(std::vector<Destination> destinations) {
 bool OutageWatch::look(IEventRepository& store, Duration stopwatch) {
   // A worker whose connection hangs must not hold the others up. Their outcomes wait for the next check.
   const std::unique_lock lock(mutex_, std::try_to_lock);
-  if (lock.owns_lock() && expects_news_.exchange(false)) impl_->expect_news();
+  if (lock.owns_lock() && should_reread_store_.exchange(false)) impl_->expect_news();
   return lock.owns_lock() && impl_->look(store, stopwatch, false);
 }
 

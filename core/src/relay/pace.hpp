@@ -15,10 +15,10 @@ namespace waybill {
 /// An average over finished deliveries would not notice a delivery that hangs until it ends. So this class divides the
 /// time for which slots were in use by the number of finished deliveries. Measurements fade after about a second of
 /// work, or a few rounds of the slots. Idle time changes nothing.
-class Pace {
+class DeliveryTimeAverage {
  public:
   /// Accounts for the time up to `now`, during which `in_use` slots were busy. Call it before that number changes.
-  void pass(std::size_t in_use, std::size_t slots, Duration now) noexcept {
+  void advance_to(std::size_t in_use, std::size_t slots, Duration now) noexcept {
     const double seconds = std::chrono::duration<double>(now - accounted_until_).count();
     accounted_until_ =
         std::max(accounted_until_, now);  // Two threads read the time, and the later reading may get here first.
@@ -28,10 +28,10 @@ class Pace {
     busy_slot_seconds_ = busy_slot_seconds_ * kept + static_cast<double>(in_use) * seconds;
     finished_deliveries_ *= kept;
   }
-  void note_end() noexcept { ++finished_deliveries_; }
+  void count_finished_delivery() noexcept { ++finished_deliveries_; }
 
   /// Returns how many events the slots finish in that time; 0 before the first has ended.
-  [[nodiscard]] std::size_t events_in(Duration time, std::size_t slots) const noexcept {
+  [[nodiscard]] std::size_t events_deliverable_in(Duration time, std::size_t slots) const noexcept {
     constexpr double kMost = 1e6;
     const double work = finished_deliveries_ * static_cast<double>(slots) * std::chrono::duration<double>(time).count();
     return static_cast<std::size_t>(work > busy_slot_seconds_ * kMost ? kMost

@@ -22,12 +22,12 @@ namespace waybill {
 namespace {
 
 template <class Number>
-Number cut_number(std::string_view& line) {
+Number consume_number(std::string_view& line) {
   return detail::parse_number<Number>(detail::cut_word(line, ' ')).value_or(0);
 }
 
 /// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.
-std::uint64_t adjusted_to_share(std::uint64_t bits, std::uint64_t free, int share) {
+std::uint64_t adjust_partitions_to_share(std::uint64_t bits, std::uint64_t free, int share) {
   while (std::popcount(bits) > share) bits &= bits - 1;
   for (; std::popcount(bits) < share && free != 0; free &= free - 1) bits |= free & ~(free - 1);
   return bits;
@@ -37,15 +37,17 @@ std::uint64_t adjusted_to_share(std::uint64_t bits, std::uint64_t free, int shar
 
 /// One relay's line in the entry.
 struct PartitionLease::Holding {
-  struct OfRoute {
+  struct RoutePartitions {
     std::uint64_t bits{0};
     bool wanted{true};
-    bool operator==(const OfRoute&) const = default;
+    bool operator==(const RoutePartitions&) const = default;
   };
   Lease lease{};
-  std::vector<OfRoute> routes{};  ///< The list is never empty. Its last entry stands for all further routes.
+  std::vector<RoutePartitions> routes{};  ///< The list is never empty. Its last entry stands for all further routes.
 
-  [[nodiscard]] const OfRoute& of(std::size_t route) const { return routes[std::min(route, routes.size() - 1)]; }
+  [[nodiscard]] const RoutePartitions& for_route(std::size_t route) const {
+    return routes[std::min(route, routes.size() - 1)];
+  }
 };
 
 /// The whole entry, parsed.
@@ -53,14 +55,14 @@ struct PartitionLease::Holdings {
   explicit Holdings(std::string_view note) : text(note) {
     while (!note.empty()) {
       std::string_view line = detail::cut_word(note, '\n');
-      const Timestamp since{Duration{cut_number<std::int64_t>(line)}};
-      const Timestamp until{Duration{cut_number<std::int64_t>(line)}};
-      const auto all_bits = cut_number<std::uint64_t>(line);
+      const Timestamp since{Duration{consume_number<std::int64_t>(line)}};
+      const Timestamp until{Duration{consume_number<std::int64_t>(line)}};
+      const auto all_bits = consume_number<std::uint64_t>(line);
       Holding& one = by_owner[std::string(detail::cut_word(line, '\t'))] = {{since, until}};
       while (!line.empty()) {
         const bool wanted = !line.starts_with('-');
         line.remove_prefix(wanted ? 0 : 1);
-        one.routes.push_back({cut_number<std::uint64_t>(line), wanted});
+        one.routes.push_back({consume_number<std::uint64_t>(line), wanted});
       }
       if (one.routes.empty()) one.routes.push_back({all_bits});
     }
@@ -71,12 +73,12 @@ struct PartitionLease::Holdings {
     for (const auto& [owner, one] : by_owner) {
       std::uint64_t all_bits = 0;
       std::string routes;
-      for (const Holding::OfRoute& route : one.routes) {
+      for (const Holding::RoutePartitions& route : one.routes) {
         all_bits |= route.bits;
         routes += std::string(routes.empty() ? "\t" : " ") + (route.wanted ? "" : "-") + std::to_string(route.bits);
       }
-      const bool are_alike =
-          std::count(one.routes.begin(), one.routes.end(), Holding::OfRoute{all_bits}) == std::ssize(one.routes);
+      const bool are_alike = std::count(one.routes.begin(), one.routes.end(), Holding::RoutePartitions{all_bits}) ==
+                             std::ssize(one.routes);
       note += std::to_string(one.lease.since.time_since_epoch().count()) + ' ' +
               std::to_string(one.lease.until.time_since_epoch().count()) + ' ' + std::to_string(all_bits) + ' ' +
               owner + (are_alike ? "" : routes) + '\n';
@@ -85,11 +87,11 @@ struct PartitionLease::Holdings {
   }
 
   /// Returns how many of a route's partitions are due to an owner who wants them.
-  [[nodiscard]] int share_of(const std::string& owner, std::size_t route) const {
+  [[nodiscard]] int fair_partition_count(const std::string& owner, std::size_t route) const {
     unsigned holders = 1;
     unsigned before = 0;
     for (const auto& [other, one] : by_owner) {
-      if (other == owner || !one.of(route).wanted) continue;
+      if (other == owner || !one.for_route(route).wanted) continue;
       ++holders;
       if (other < owner) ++before;
     }
@@ -97,16 +99,16 @@ struct PartitionLease::Holdings {
   }
 
   /// Returns how many are left to an owner who only takes what nobody wants.
-  [[nodiscard]] int unwanted_share_for(const std::string& owner, std::size_t route) const {
+  [[nodiscard]] int unwanted_partition_count(const std::string& owner, std::size_t route) const {
     std::uint64_t rest = ~std::uint64_t{0};
     for (const auto& [other, one] : by_owner)
-      if (other != owner) rest &= one.of(route).wanted ? 0 : ~one.of(route).bits;
+      if (other != owner) rest &= one.for_route(route).wanted ? 0 : ~one.for_route(route).bits;
     return std::popcount(rest);
   }
 
-  [[nodiscard]] std::uint64_t taken(std::size_t route) const {
+  [[nodiscard]] std::uint64_t leased_partition_bits(std::size_t route) const {
     std::uint64_t bits = 0;
-    for (const auto& [owner, one] : by_owner) bits |= one.of(route).bits;
+    for (const auto& [owner, one] : by_owner) bits |= one.for_route(route).bits;
     return bits;
   }
 
@@ -138,29 +140,30 @@ std::vector<PartitionLease::Holder> PartitionLease::holders(IEventQueries& store
   const Holdings holdings((notes::kPartitions + group).read(store));
   std::vector<Holder> all;
   all.reserve(holdings.by_owner.size());
-  for (const auto& [owner, one] : holdings.by_owner) all.push_back({owner, one.lease, {one.of(route).bits}});
+  for (const auto& [owner, one] : holdings.by_owner) all.push_back({owner, one.lease, {one.for_route(route).bits}});
   return all;
 }
 
 PartitionLease::PartitionLease(std::string_view group, std::string owner, Duration length, std::size_t routes,
                                std::function<Duration()> stopwatch)
-    : note_(notes::named(notes::kPartitions, group)),
+    : lease_entry_name_(notes::named(notes::kPartitions, group)),
       owner_(std::move(owner)),
-      length_(length),
+      lease_duration_(length),
       stopwatch_(std::move(stopwatch)),
-      held_(routes),
-      shares_(routes) {
+      held_partitions_by_route_(routes),
+      share_by_route_(routes) {
   std::replace(owner_.begin(), owner_.end(), '\n', ' ');
   std::replace(owner_.begin(), owner_.end(), '\t', ' ');
 }
 
 void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
-  notes::kPartitions.with_name(note_).edit(store, [&](std::string& text) {
+  notes::kPartitions.with_name(lease_entry_name_).edit(store, [&](std::string& text) {
     Holdings holdings(text);
     // With a cached time from before a step of the clock, this would undo the corrections that other relays have made.
     if (!text.empty()) store.refresh_clock();
     holdings.now = store.now();
-    const ClockReading clock = steps_.read(holdings.now, stopwatch_ ? std::optional(stopwatch_()) : std::nullopt);
+    const ClockReading clock =
+        clock_step_detector_.read(holdings.now, stopwatch_ ? std::optional(stopwatch_()) : std::nullopt);
     for (auto& [owner, one] : holdings.by_owner) {
       const std::optional<Lease> corrected = one.lease.corrected(clock);
       one.lease = corrected.value_or(one.lease);
@@ -172,7 +175,7 @@ void PartitionLease::edit_holdings(IEventRepository& store, const std::function<
     edit(holdings);
     if (holdings.changed) text = holdings.to_text();
   });
-  steps_.accept();
+  clock_step_detector_.accept();
 }
 
 bool PartitionLease::renew(IEventRepository& store, Partitions busy) {
@@ -185,42 +188,44 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
   edit_holdings(store, [&](Holdings& holdings) {
     const auto found = holdings.by_owner.find(owner_);
     const Holding before = found == holdings.by_owner.end() ? Holding{{}, {{0, false}}} : found->second;
-    Holding own{Lease::starting(holdings.now, length_)};
+    Holding own{Lease::starting(holdings.now, lease_duration_)};
     bool differs = false;
     bool is_needed = false;
     for (std::size_t route = 0; route < routes(); ++route) {
       const Demand demand = demands[route];
-      const int due = demand.wanted       ? holdings.share_of(owner_, route)
-                      : demand.takes_rest ? holdings.unwanted_share_for(owner_, route)
-                                          : 0;
-      const std::uint64_t had = before.of(route).bits;
-      held[route] = adjusted_to_share(had, ~holdings.taken(route), due);
-      invariant((held[route] & ~had & holdings.taken(route)) == 0, "a relay takes only partitions that are free");
+      const int due = demand.wanted                      ? holdings.fair_partition_count(owner_, route)
+                      : demand.takes_unwanted_partitions ? holdings.unwanted_partition_count(owner_, route)
+                                                         : 0;
+      const std::uint64_t had = before.for_route(route).bits;
+      held[route] = adjust_partitions_to_share(had, ~holdings.leased_partition_bits(route), due);
+      invariant((held[route] & ~had & holdings.leased_partition_bits(route)) == 0,
+                "a relay takes only partitions that are free");
       invariant(std::popcount(held[route]) <= due, "a relay uses no more partitions than its share");
-      held_[route] &= held[route] & had;  // Stop using partitions before others can see that they are free.
+      held_partitions_by_route_[route] &=
+          held[route] & had;  // Stop using partitions before others can see that they are free.
       own.routes.push_back({held[route] | (had & demand.busy.bits), demand.wanted});
       // A write whose answer was lost may have brought partitions too, so those that this object never saw count.
       shares[route] = {demand.wanted, std::popcount(held[route]) == due, Partitions{own.routes.back().bits},
-                       Partitions{held[route] & ~(had & shares_[route].kept.bits)}};
-      differs = differs || own.routes.back() != before.of(route);
+                       Partitions{held[route] & ~(had & share_by_route_[route].kept.bits)}};
+      differs = differs || own.routes.back() != before.for_route(route);
       is_needed = is_needed || demand.wanted || own.routes.back().bits != 0;
     }
-    if (!differs && (!is_needed || before.lease.holds_at(holdings.now + length_ * 3 / 4 - Duration{1}))) return;
+    if (!differs && (!is_needed || before.lease.holds_at(holdings.now + lease_duration_ * 3 / 4 - Duration{1}))) return;
     holdings.changed = true;
     if (is_needed)
       holdings.by_owner[owner_] = std::move(own);
     else
       holdings.by_owner.erase(owner_);
   });
-  shares_ = std::move(shares);
-  for (std::size_t route = 0; route < routes(); ++route) held_[route] = held[route];
-  return std::all_of(shares_.begin(), shares_.end(), [](const Share& one) { return one.is_whole; });
+  share_by_route_ = std::move(shares);
+  for (std::size_t route = 0; route < routes(); ++route) held_partitions_by_route_[route] = held[route];
+  return std::all_of(share_by_route_.begin(), share_by_route_.end(), [](const Share& one) { return one.is_whole; });
 }
 
 void PartitionLease::resign(IEventRepository& store) {
   for (std::size_t route = 0; route < routes(); ++route) {
-    held_[route] = 0;
-    shares_[route] = {};
+    held_partitions_by_route_[route] = 0;
+    share_by_route_[route] = {};
   }
   edit_holdings(store, [&](Holdings& holdings) {
     if (holdings.by_owner.erase(owner_) != 0) holdings.changed = true;
@@ -241,7 +246,7 @@ PartitionLease::Holders PartitionLease::look(IEventRepository& store) {
 Partitions PartitionLease::own_in(std::string_view note, std::size_t route) const {
   const Holdings holdings(note);
   const auto own = holdings.by_owner.find(owner_);
-  return {own == holdings.by_owner.end() ? 0 : own->second.of(route).bits};
+  return {own == holdings.by_owner.end() ? 0 : own->second.for_route(route).bits};
 }
 
 bool PartitionLease::has_others_in(std::string_view note, Timestamp now) const {

@@ -14,12 +14,12 @@
 namespace waybill {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, double>, 3> kUnits{{{"/s", 1}, {"/m", 60}, {"/h", 3600}}};
-constexpr int kMost = 1'000'000;
+constexpr std::array<std::pair<std::string_view, double>, 3> kSecondsPerRateUnit{{{"/s", 1}, {"/m", 60}, {"/h", 3600}}};
+constexpr int kMaxEventsPerRateUnit = 1'000'000;
 /// Tokens are handed out only once a twentieth of a second's worth has gathered, so that claims do not become tiny.
-constexpr double kPortions = 20;
+constexpr double kTokenGrantsPerSecond = 20;
 /// Workers read the store's clock at slightly different times. Only a larger step back means that the clock was set.
-constexpr Duration kClockDifference = std::chrono::seconds{1};
+constexpr Duration kToleratedClockStepBack = std::chrono::seconds{1};
 
 double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
@@ -29,8 +29,8 @@ RateLimit RateLimit::parse(std::string_view text) {
   int number = 0;
   const char* const end = std::from_chars(text.data(), text.data() + text.size(), number).ptr;
   const std::string_view unit = text.substr(static_cast<std::size_t>(end - text.data()));
-  for (const auto& [name, length] : kUnits) {
-    if (unit != name || number < 1 || number > kMost) continue;
+  for (const auto& [name, length] : kSecondsPerRateUnit) {
+    if (unit != name || number < 1 || number > kMaxEventsPerRateUnit) continue;
     RateLimit limit;
     limit.per_second_ = number / length;
     limit.tokens_ = limit.bucket();
@@ -41,11 +41,11 @@ RateLimit RateLimit::parse(std::string_view text) {
 
 double RateLimit::bucket() const noexcept { return std::max(1.0, per_second_); }
 
-double RateLimit::portion() const noexcept { return std::max(1.0, per_second_ / kPortions); }
+double RateLimit::portion() const noexcept { return std::max(1.0, per_second_ / kTokenGrantsPerSecond); }
 
 std::size_t RateLimit::available(Timestamp now) {
   if (per_second_ == 0) return std::numeric_limits<std::size_t>::max();
-  if (filled_ == Timestamp{} || now < filled_ - kClockDifference) filled_ = now;
+  if (filled_ == Timestamp{} || now < filled_ - kToleratedClockStepBack) filled_ = now;
   if (now > filled_) {
     tokens_ = std::min(bucket(), tokens_ + per_second_ * in_seconds(now - filled_));
     filled_ = now;

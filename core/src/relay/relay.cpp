@@ -1,11 +1,11 @@
 // One step of a relay, which is the only part of a route's delivery that claims and settles events in the store.
 //
 //     events:   store --claim--> Dispatcher --> Window --> transport
-//     outcomes: transport --> Window --> `Judge` --settle--> store
+//     outcomes: transport --> Window --> `OutcomeSettler` --settle--> store
 //
 // Relay::step() collects the outcomes that are due, recovers expired leases, and then records the outcomes and claims
 // further events in one call of the store. The Gate (flow control and rate limit) says how many events a claim may
-// take, the Window (the buffer of claimed events) which of them may be sent, and `Judge` what each outcome
+// take, the Window (the buffer of claimed events) which of them may be sent, and `OutcomeSettler` what each outcome
 // means for its event. For what happens after a failure, such as an HTTP 429, read the top of flow_control.hpp.
 //
 // An outcome stays in memory until the store has answered for it, so an error of the store loses none. A crash does
@@ -28,7 +28,7 @@ namespace waybill {
 namespace {
 
 /// Most locks are those of another relay or of the heartbeat, and last for one commit.
-constexpr Duration kFirstLockedPause = std::chrono::milliseconds{5};
+constexpr Duration kFirstLockedRowRetryDelay = std::chrono::milliseconds{5};
 
 void skip_locked_rows(std::span<Settlement> settlements) {
   for (Settlement& settlement : settlements) settlement.skip_locked = true;
@@ -76,47 +76,49 @@ class Relay::Impl {
   [[nodiscard]] StepResult step();
   StepResult finish();
   [[nodiscard]] bool is_settled() {
-    return unsettled_.settlements.empty() && locked_.settlements.empty() && dispatcher.held() == 0;
+    return unsettled_.settlements.empty() && locked_settlements_.settlements.empty() && dispatcher.held() == 0;
   }
 
   Dispatcher dispatcher;
   InFlight in_flight;
-  std::uint64_t full_scans{0};  ///< The number of calls of Relay::look_everywhere().
+  std::uint64_t full_scan_requests{0};  ///< The number of calls of Relay::look_everywhere().
 
  private:
-  [[nodiscard]] Timestamp last_known_time() noexcept { return last_time_ = store_time_or(repository_, last_time_); }
+  [[nodiscard]] Timestamp last_known_time() noexcept {
+    return last_store_time_ = store_time_or(repository_, last_store_time_);
+  }
   /// Deliveries under way advance a gate's time, so the gate would mistake an old reading for a clock that was set
   /// back.
-  [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_time_; }
-  void recover(Timestamp now, StepResult& result);
+  [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_store_time_; }
+  void recover_expired_leases(Timestamp now, StepResult& result);
   void collect();
   void exchange(StepResult& result);
-  void keep(Outcomes done);
+  void queue_for_settlement(PendingSettlements done);
   void supersede(std::span<const Event> claimed);
-  void drop_superseded(Outcomes& outcomes);
-  void count_fenced(const Settlement& settlement, const Outcomes::Origin& origin, StepResult& result);
+  void drop_superseded(PendingSettlements& outcomes);
+  void count_fenced(const Settlement& settlement, const PendingSettlements::Origin& origin, StepResult& result);
   [[nodiscard]] std::vector<Event> settle_and_claim(const ClaimRequest& request, StepResult& result);
-  void settle(Outcomes& outcomes, StepResult& result);
-  void retry_locked(StepResult& result);
+  void settle(PendingSettlements& outcomes, StepResult& result);
+  void retry_locked_settlements(StepResult& result);
   void schedule_locked_retry(StepResult& result) const;
-  void account(Outcomes& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
-  [[nodiscard]] StepResult completed(StepResult result);
+  void apply_settle_statuses(PendingSettlements& outcomes, std::span<const SettleStatus> statuses, StepResult& result);
+  [[nodiscard]] StepResult finalize_step_result(StepResult result);
   void log(LogLevel level, const std::string& line) const;
 
   IEventRepository& repository_;
   const RelayOptions& options_{dispatcher.options()};
   ITelemetry& telemetry_;
   LogSink log_;
-  Outcomes unsettled_;  ///< The outcomes that the next call of the store records.
+  PendingSettlements unsettled_;  ///< The outcomes that the next call of the store records.
   /// Outcomes whose rows another transaction has locked. They stay in flight, and are tried apart from the others.
-  Outcomes locked_;
-  Timestamp locked_tried_{};
-  Duration locked_pause_{0};
+  PendingSettlements locked_settlements_;
+  Timestamp locked_last_tried_at_{};
+  Duration locked_retry_delay_{0};
   StepResult unreported_counts_;  ///< The counts of outcomes that no step has returned yet.
   bool has_slow_events_{false};   ///< The store has yet to learn that events have been under way for long.
-  std::optional<Timestamp> next_recovery_;
-  Timestamp last_time_{};
-  UndeliveredLog undelivered_;
+  std::optional<Timestamp> next_lease_recovery_at_;
+  Timestamp last_store_time_{};
+  UndeliveredLog undelivered_log_;
 };
 
 Relay::Relay(IEventRepository& repository, std::vector<Route> routes, RelayOptions options,
@@ -135,48 +137,49 @@ const std::vector<Route>& Relay::routes() const noexcept { return impl_->dispatc
 bool Relay::settled() const noexcept { return impl_->is_settled(); }
 void Relay::request_stop() noexcept { impl_->dispatcher.request_stop(); }
 void Relay::interrupt() noexcept { impl_->dispatcher.interrupt(); }
-void Relay::look_everywhere() noexcept { ++impl_->full_scans; }
+void Relay::look_everywhere() noexcept { ++impl_->full_scan_requests; }
 
 StepResult Relay::Impl::step() {
   StepResult result;
   const Timestamp now = repository_.now();
   // Retry times that are not stored yet go back with a clock that was set back.
-  if (last_time_ - now > std::chrono::seconds{1})
-    for (Outcomes* outcomes : {&unsettled_, &locked_})
+  if (last_store_time_ - now > std::chrono::seconds{1})
+    for (PendingSettlements* outcomes : {&unsettled_, &locked_settlements_})
       for (Settlement& outcome : outcomes->settlements)
-        if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_time_ - now;
-  last_time_ = now;
+        if (is_failure(outcome.command) && outcome.next_retry_time) *outcome.next_retry_time -= last_store_time_ - now;
+  last_store_time_ = now;
   for (RouteWindow* const window : dispatcher.windows()) {
-    has_slow_events_ = window->tend() || has_slow_events_;
+    has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
     // A write-once claim has no commit that outcomes could share.
     if (window->has_due_outcomes(repository_.write_once() == nullptr)) collect();
   }
-  if (now < locked_tried_ || now >= locked_tried_ + locked_pause_) retry_locked(result);
-  recover(now, result);
+  if (now < locked_last_tried_at_ || now >= locked_last_tried_at_ + locked_retry_delay_)
+    retry_locked_settlements(result);
+  recover_expired_leases(now, result);
   exchange(result);
   dispatcher.set_next_due(result, time_for_gates());
   schedule_locked_retry(result);
-  undelivered_.flush_if_due(now, log_);
+  undelivered_log_.flush_if_due(now, log_);
   if (result.recovered > 0 && result.recovered == options_.recovery_limit) result.more = true;
-  return completed(std::move(result));
+  return finalize_step_result(std::move(result));
 }
 
 void Relay::Impl::collect() {
   if (dispatcher.held() == 0) return;
-  Outcomes done;
+  PendingSettlements done;
   dispatcher.collect(last_known_time(), done);
-  keep(std::move(done));
+  queue_for_settlement(std::move(done));
 }
 
 void Relay::Impl::exchange(StepResult& result) {
   ClaimRequest request = options_.claim;
-  request.full_scan = full_scans;
+  request.full_scan = full_scan_requests;
   if (options_.partitions) request.partitions = options_.partitions();
   if (request.partitions.bits == 0) request.limit = 0;
   Dispatcher::Passes passes = dispatcher.admit(request, time_for_gates());
   std::vector<Event> claimed = settle_and_claim(request, result);
   const bool is_full = claimed.size() == request.limit || result.more;
-  for (RouteWindow* const window : dispatcher.windows()) window->expect_more(is_full);
+  for (RouteWindow* const window : dispatcher.windows()) window->set_store_may_have_more(is_full);
   if (claimed.empty()) {
     passes.clear();
     // A write-once store writes its deferred rows when there is nothing to claim, but not just because the window is
@@ -190,16 +193,16 @@ void Relay::Impl::exchange(StepResult& result) {
         has_slow_events_ && has_written && std::any_of(dispatcher.routes().begin(), dispatcher.routes().end(), is_slow);
     return;
   }
-  Outcomes done;
+  PendingSettlements done;
   if (dispatcher.take(std::move(claimed), std::move(passes), last_known_time(), done)) options_.on_work();
-  keep(std::move(done));
+  queue_for_settlement(std::move(done));
   // With empty windows, the caller steps again because something was claimed. Otherwise it waits for outcomes.
   if (dispatcher.held() > 0)
     result.more = result.more || has_slow_events_ || !unsettled_.settlements.empty() ||
                   (is_full && dispatcher.route_window().room().events > 0);
 }
 
-void Relay::Impl::keep(Outcomes done) {
+void Relay::Impl::queue_for_settlement(PendingSettlements done) {
   add(unreported_counts_, done.counts);
   drop_superseded(done);
   if (unsettled_.settlements.empty()) {
@@ -213,15 +216,17 @@ void Relay::Impl::keep(Outcomes done) {
 // An application may delete a row that is being delivered and give its id to another event. The claim of that one has
 // the very same token, so the old outcome would finish it undelivered.
 void Relay::Impl::supersede(std::span<const Event> claimed) {
-  for (std::size_t at = 0; at < locked_.settlements.size(); ++at)
-    locked_.origins[at].is_superseded = std::any_of(claimed.begin(), claimed.end(), [&](const Event& event) {
-      return event.id == locked_.settlements[at].token.id && token_of(event) == locked_.settlements[at].token;
-    });
-  drop_superseded(locked_);
+  for (std::size_t at = 0; at < locked_settlements_.settlements.size(); ++at)
+    locked_settlements_.origins[at].is_superseded =
+        std::any_of(claimed.begin(), claimed.end(), [&](const Event& event) {
+          return event.id == locked_settlements_.settlements[at].token.id &&
+                 token_of(event) == locked_settlements_.settlements[at].token;
+        });
+  drop_superseded(locked_settlements_);
   for (RouteWindow* const window : dispatcher.windows()) window->window().supersede(claimed);
 }
 
-void Relay::Impl::drop_superseded(Outcomes& outcomes) {
+void Relay::Impl::drop_superseded(PendingSettlements& outcomes) {
   for (auto at = std::ssize(outcomes.origins); at-- > 0;) {
     const auto origin = outcomes.origins.begin() + at;
     if (!origin->is_superseded) continue;
@@ -232,18 +237,20 @@ void Relay::Impl::drop_superseded(Outcomes& outcomes) {
   }
 }
 
-void Relay::Impl::count_fenced(const Settlement& settlement, const Outcomes::Origin& origin, StepResult& result) {
+void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettlements::Origin& origin,
+                               StepResult& result) {
   ++result.fenced;
   telemetry_.count("events_fenced_total", {dispatcher.name_of(origin.route), origin.event_type}, 1);
   log(LogLevel::warning, "event " + std::to_string(settlement.token.id) + ": the lease was lost before " +
                              std::string(to_string(settlement.command)) + " was recorded; it may be delivered again");
 }
 
-StepResult Relay::Impl::completed(StepResult result) {
+StepResult Relay::Impl::finalize_step_result(StepResult result) {
   // The heartbeat would extend the lease of any other event in flight for ever.
   if (checks_invariants())
-    invariant(in_flight.size() <= dispatcher.held() + unsettled_.settlements.size() + locked_.settlements.size(),
-              "each event in flight is in a window, or its outcome waits to be recorded");
+    invariant(
+        in_flight.size() <= dispatcher.held() + unsettled_.settlements.size() + locked_settlements_.settlements.size(),
+        "each event in flight is in a window, or its outcome waits to be recorded");
   unreported_counts_.next_due = result.next_due;
   add(result, std::exchange(unreported_counts_, {}));
   result.under_way = dispatcher.held();
@@ -258,63 +265,63 @@ StepResult Relay::Impl::finish() {
   StepResult result;
   for (RouteWindow* const window : dispatcher.windows()) {
     window->window().give_back();
-    has_slow_events_ = window->tend() || has_slow_events_;
+    has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
   }
   collect();
   settle(unsettled_, result);
-  retry_locked(result);
-  undelivered_.flush(log_);
+  retry_locked_settlements(result);
+  undelivered_log_.flush(log_);
   if (std::exchange(has_slow_events_, false)) (void)repository_.write_deferred();
-  if (locked_.settlements.empty() || dispatcher.held() > 0) return completed(std::move(result));
-  for (Settlement& settlement : locked_.settlements) settlement.skip_locked = false;
-  account(locked_, repository_.settle(locked_.settlements), result);
-  return completed(std::move(result));
+  if (locked_settlements_.settlements.empty() || dispatcher.held() > 0) return finalize_step_result(std::move(result));
+  for (Settlement& settlement : locked_settlements_.settlements) settlement.skip_locked = false;
+  apply_settle_statuses(locked_settlements_, repository_.settle(locked_settlements_.settlements), result);
+  return finalize_step_result(std::move(result));
 }
 
-void Relay::Impl::settle(Outcomes& outcomes, StepResult& result) {
+void Relay::Impl::settle(PendingSettlements& outcomes, StepResult& result) {
   if (outcomes.settlements.empty()) return;
   skip_locked_rows(outcomes.settlements);
-  account(outcomes, repository_.settle(outcomes.settlements), result);
+  apply_settle_statuses(outcomes, repository_.settle(outcomes.settlements), result);
 }
 
-void Relay::Impl::retry_locked(StepResult& result) {
-  if (locked_.settlements.empty()) return;
-  const Timestamp begun = last_time_;
-  const Duration before = locked_pause_;
-  settle(locked_, result);
-  locked_tried_ = last_known_time();
-  const Duration doubled = std::clamp(2 * before, kFirstLockedPause, kLongestLockedPause);
+void Relay::Impl::retry_locked_settlements(StepResult& result) {
+  if (locked_settlements_.settlements.empty()) return;
+  const Timestamp begun = last_store_time_;
+  const Duration before = locked_retry_delay_;
+  settle(locked_settlements_, result);
+  locked_last_tried_at_ = last_known_time();
+  const Duration doubled = std::clamp(2 * before, kFirstLockedRowRetryDelay, kMaxLockedRowRetryDelay);
   // A store may have to wait to find a lock. A longer pause then leaves the time to other events.
-  locked_pause_ = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(locked_tried_ - begun);
-  if (locked_.settlements.empty())
-    locked_pause_ = Duration{0};
-  else if (before < kLongestLockedPause && locked_pause_ >= kLongestLockedPause)
-    log(LogLevel::warning, "event " + std::to_string(locked_.settlements.front().token.id) +
+  locked_retry_delay_ = Pacing{4, doubled, std::chrono::seconds{10}}.pause_after(locked_last_tried_at_ - begun);
+  if (locked_settlements_.settlements.empty())
+    locked_retry_delay_ = Duration{0};
+  else if (before < kMaxLockedRowRetryDelay && locked_retry_delay_ >= kMaxLockedRowRetryDelay)
+    log(LogLevel::warning, "event " + std::to_string(locked_settlements_.settlements.front().token.id) +
                                ": another transaction has locked its row; the outcome is recorded when that one ends");
 }
 
 void Relay::Impl::schedule_locked_retry(StepResult& result) const {
-  result.locked = locked_.settlements.size();
+  result.locked = locked_settlements_.settlements.size();
   if (result.locked == 0) return;
-  const Timestamp due = locked_tried_ + locked_pause_;
+  const Timestamp due = locked_last_tried_at_ + locked_retry_delay_;
   result.next_due = std::min(result.next_due.value_or(due), due);
   result.limited = true;
 }
 
 // Expired leases have a transaction of their own, so that nothing which hinders it keeps this relay from its own
 // events.
-void Relay::Impl::recover(Timestamp now, StepResult& result) {
-  const bool stepped_back = next_recovery_ && *next_recovery_ - now > options_.recovery_interval;
-  if (next_recovery_ && now < *next_recovery_ && !stepped_back) return;
+void Relay::Impl::recover_expired_leases(Timestamp now, StepResult& result) {
+  const bool stepped_back = next_lease_recovery_at_ && *next_lease_recovery_at_ - now > options_.recovery_interval;
+  if (next_lease_recovery_at_ && now < *next_lease_recovery_at_ && !stepped_back) return;
   const std::vector<ExpiredLease> leases = repository_.expired(options_.recovery_limit);
-  next_recovery_ = now + options_.recovery_interval;
-  if (leases.size() == options_.recovery_limit) next_recovery_ = now;  // there are more
+  next_lease_recovery_at_ = now + options_.recovery_interval;
+  if (leases.size() == options_.recovery_limit) next_lease_recovery_at_ = now;  // there are more
   if (leases.empty()) return;
   // Some of the leases may be ours, and an outcome that is known saves a repetition.
   collect();
   settle(unsettled_, result);
-  retry_locked(result);
-  Outcomes expiries;
+  retry_locked_settlements(result);
+  PendingSettlements expiries;
   for (const ExpiredLease& lease : leases) dispatcher.expire(lease, now, expiries);
   settle(expiries, result);
 }
@@ -330,7 +337,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   else
     exchanged = repository_.exchange(outcomes, request);
   std::vector<Event> claimed = std::move(exchanged.claimed.events);
-  account(unsettled_, exchanged.settled, result);
+  apply_settle_statuses(unsettled_, exchanged.settled, result);
   const std::size_t held = in_flight.size();
   in_flight.add(claimed);
   if (in_flight.size() < held + claimed.size()) supersede(claimed);
@@ -339,7 +346,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
     const std::size_t route = first_match(dispatcher.routes(), event.publish_channel, event.topic);
     ++result.dead;
     telemetry_.count("events_dead_total", {dispatcher.name_of(route), event.event_type}, 1);
-    undelivered_.add_dead(dispatcher.name_of(route), event.event_no, event.fail_reason.value_or(""));
+    undelivered_log_.add_dead(dispatcher.name_of(route), event.event_no, event.fail_reason.value_or(""));
   }
   result.claimed += claimed.size();
   result.looked = request.limit > 0;
@@ -352,18 +359,20 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
 }
 
 // Counts what the store has answered for each settlement, and empties `answered`. A settlement whose row was locked
-// moves to `locked_` for another try. The expiry of a lease does not, since the next recovery finds that lease again.
-void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> statuses, StepResult& result) {
+// moves to `locked_settlements_` for another try. The expiry of a lease does not, since the next recovery finds that
+// lease again.
+void Relay::Impl::apply_settle_statuses(PendingSettlements& answered, std::span<const SettleStatus> statuses,
+                                        StepResult& result) {
   const bool is_first_try = &answered == &unsettled_;
-  const Outcomes outcomes = std::exchange(answered, {});
+  const PendingSettlements outcomes = std::exchange(answered, {});
   for (std::size_t at = 0; at < statuses.size(); ++at) {
     const Settlement& settlement = outcomes.settlements[at];
-    const Outcomes::Origin& origin = outcomes.origins[at];
+    const PendingSettlements::Origin& origin = outcomes.origins[at];
     const bool is_expiry = settlement.command == Command::expire;
     if (statuses[at] == SettleStatus::locked) {
       if (!is_expiry) {
-        locked_.settlements.push_back(settlement);
-        locked_.origins.push_back(origin);
+        locked_settlements_.settlements.push_back(settlement);
+        locked_settlements_.origins.push_back(origin);
       }
       if (is_first_try && options_.debug)
         options_.debug("event " + std::to_string(settlement.token.id) + ": its row is locked; the outcome is put off");
@@ -384,11 +393,11 @@ void Relay::Impl::account(Outcomes& answered, std::span<const SettleStatus> stat
     }
     if (origin.is_too_old) {
       ++result.expired;
-      undelivered_.add_expired(labels.route, dispatcher.routes()[origin.route].max_age.value_or(Duration{0}));
+      undelivered_log_.add_expired(labels.route, dispatcher.routes()[origin.route].max_age.value_or(Duration{0}));
       telemetry_.count("events_expired_total", labels, 1);
     } else if (is_failure(settlement.command) && !settlement.next_retry_time) {
       ++result.dead;
-      undelivered_.add_dead(labels.route, origin.event_no, settlement.reason);
+      undelivered_log_.add_dead(labels.route, origin.event_no, settlement.reason);
       telemetry_.count("events_dead_total", labels, 1);
     }
   }

@@ -15,12 +15,12 @@
 namespace waybill {
 namespace {
 
-constexpr Duration kWorkAhead = std::chrono::seconds{1};
-constexpr Duration kLongestWaitOfFollowers = std::chrono::milliseconds{250};
+constexpr Duration kPrefetchHorizon = std::chrono::seconds{1};
+constexpr Duration kMaxFollowerWait = std::chrono::milliseconds{250};
 /// Deliveries count as slow from this average length, and until they take half as long. The gap keeps a relay from
 /// switching back and forth.
-constexpr Duration kSlowDelivery = std::chrono::milliseconds{500};
-constexpr Duration kSlowIsRemembered = std::chrono::seconds{5};
+constexpr Duration kSlowDeliveryThreshold = std::chrono::milliseconds{500};
+constexpr Duration kSlowStateLifetime = std::chrono::seconds{5};
 
 /// Returns the time for a route's batch or delivery, given what is `left` of the relay's budget. Attempts begin in the
 /// first half of that, and the last of them may take the route's whole timeout.
@@ -32,64 +32,67 @@ Duration delivery_budget_of(const Route& route, Duration left) {
 
 bool is_delivery_paused() {
   const DeliveryScope* now = DeliveryScope::current;
-  return now != nullptr && (now->stop.forbids_new_deliveries || now->stop.is_held() || now->gate.is_paused());
+  return now != nullptr &&
+         (now->stop.forbids_new_deliveries || now->stop.is_delivery_suspended() || now->gate.is_paused());
 }
 
-bool is_delivery_interrupted() { return DeliveryScope::current != nullptr && DeliveryScope::current->stop.interrupts; }
+bool is_delivery_interrupted() {
+  return DeliveryScope::current != nullptr && DeliveryScope::current->stop.aborts_deliveries;
+}
 
-RouteWindow::RouteWindow(Route& route, Setting setting)
+RouteWindow::RouteWindow(Route& route, Dependencies setting)
     : route_(route),
-      setting_(std::move(setting)),
+      dependencies_(std::move(setting)),
       throttle_(route),
-      window_(setting_.stopwatch, &throttle_),
-      batch_sender_(route, window_, setting_.log) {}
+      window_(dependencies_.stopwatch, &throttle_),
+      batch_sender_(route, window_, dependencies_.log) {}
 
 void RouteWindow::find_sender() {
   ISender* const own =
-      setting_.uses_sender && sender_ == &default_sender_ ? route_.transport->window_sender() : nullptr;
+      dependencies_.uses_transport_sender && sender_ == &default_sender_ ? route_.transport->window_sender() : nullptr;
   if (own == nullptr) return;
-  transports_sender_ = {own, std::max<std::size_t>(own->slots(), 1), 1, own->shared_by(), own->overlaps_claims()};
-  LockedGate(*route_.gate).flow().set_fields(transports_sender_.shared_by);
-  throttle_.set_timeout(std::min(own->timeout(), delivery_budget_of(route_, setting_.options.delivery_budget)));
-  window_.set_slots(transports_sender_.slots);
-  sender_ = &transports_sender_;
+  transport_sender_ = {own, std::max<std::size_t>(own->slots(), 1), 1, own->shared_by(), own->overlaps_claims()};
+  LockedGate(*route_.gate).flow().set_endpoint_fields(transport_sender_.shared_by);
+  throttle_.set_timeout(std::min(own->timeout(), delivery_budget_of(route_, dependencies_.options.delivery_budget)));
+  window_.set_slots(transport_sender_.slots);
+  sender_ = &transport_sender_;
 }
 
 // Large batches cost a store least, but a crash repeats them, and their outcomes are recorded late. So a batch is a
 // second's work, within the sizes of the options.
 WindowLimits RouteWindow::limits(const WindowLoad& load) {
-  const RelayOptions& options = setting_.options;
+  const RelayOptions& options = dependencies_.options;
   const std::size_t largest = options.claim.limit;
   const std::size_t smallest = options.smallest_batch != 0 ? std::min(options.smallest_batch, largest) : largest;
-  const std::size_t batch = std::clamp(load.work_ahead, smallest, largest);
+  const std::size_t batch = std::clamp(load.events_in_horizon, smallest, largest);
   WindowLimits limits{.slots = sender().slots,
                       .batch = batch,
                       .largest_batch = largest,
                       .most = options.overlap ? 2 * batch : batch,
-                      .ahead = std::min(kWorkAhead, options.delivery_budget / 2),
+                      .prefetch_horizon = std::min(kPrefetchHorizon, options.delivery_budget / 2),
                       .record_within = options.record_within,
-                      .expects_more = expects_more_};
+                      .store_may_have_more = store_may_have_more_};
   {
     const LockedGate gate(*route_.gate);
     limits.concurrency = gate.whole().concurrency();
-    limits.begins = gate.whole().starts_allowed_within(limits.ahead);
+    limits.rate_limited_starts = gate.whole().starts_allowed_within(limits.prefetch_horizon);
   }
-  limits.per_slot = std::min({sender().events_per_slot, batch, limits.concurrency});
+  limits.events_per_delivery = std::min({sender().events_per_slot, batch, limits.concurrency});
   window_.set_limits(limits);
   return limits;
 }
 
-RouteWindow::Room RouteWindow::room() {
+RouteWindow::ClaimCapacity RouteWindow::room() {
   WindowLoad load = window_.load();
   const WindowLimits most = limits(load);
-  const std::size_t bytes = setting_.options.claim.max_bytes;
+  const std::size_t bytes = dependencies_.options.claim.max_bytes;
   if (no_claims_until_ && load.held() > 0 && window_.time() < *no_claims_until_) return {};
   no_claims_until_.reset();
   // Events that were given back after waiting too long are left to other relays, and not claimed in advance again.
-  if (gave_back_at_ >= load.last_begin) load.work_ahead = 0;
+  if (late_events_released_at_ >= load.last_start_at) load.events_in_horizon = 0;
   // Large events that hang get room of their own, or they would keep all others out.
   const std::size_t used = load.bytes - std::min(load.bytes_of_overdue_claims, bytes);
-  const std::size_t all_bytes = setting_.options.overlap ? 2 * bytes : bytes;
+  const std::size_t all_bytes = dependencies_.options.overlap ? 2 * bytes : bytes;
   if (used >= all_bytes) return {};
   return {std::min({events_wanted(load, most), most.most - std::min(most.most, load.held()), most.batch}),
           std::min(bytes, all_bytes - used)};
@@ -98,45 +101,45 @@ RouteWindow::Room RouteWindow::room() {
 Gate::Pass RouteWindow::admit(std::size_t most, Timestamp now) {
   const WindowLoad load = window_.load();
   const WindowLimits limit = limits(load);
-  WindowUse use{limit.slots * limit.per_slot, load.retries, limit.ahead};
+  WindowOccupancy use{limit.slots * limit.events_per_delivery, load.retries, limit.prefetch_horizon};
   if (const std::size_t half = std::min(limit.slots, limit.most) / 2; half > 1 && sender().shared_by.any())
-    use.share = half;
+    use.slow_endpoint_limit = half;
   EndpointFields fields;
-  if (const LockedGate gate(*route_.gate); use.share != 0 || gate.flow().has_trouble_at_endpoints())
+  if (const LockedGate gate(*route_.gate); use.slow_endpoint_limit != 0 || gate.flow().has_unhealthy_endpoints())
     fields = gate.flow().fields();
   if (fields.any())
-    window_.for_each_open([&](const Event& event, Duration age) {
-      WindowUse::OfEndpoint& held = use.endpoints[Endpoint::of(fields, event)];
-      held = {held.events + 1, std::max(held.longest, age)};
+    window_.for_each_unfinished([&](const Event& event, Duration age) {
+      WindowOccupancy::EndpointOccupancy& held = use.endpoints[Endpoint::of(fields, event)];
+      held = {held.events + 1, std::max(held.longest_in_flight, age)};
     });
   LockedGate gate(*route_.gate);
-  now = gate.follow_store(now);
+  now = gate.flow_time_from_store_time(now);
   if (!route_.gate->is_paused()) gate.flow().note_claim(now, gate.settings());
   return most > 0 ? gate.admit(most, use, now) : Gate::Pass{};
 }
 
-void RouteWindow::expect_more(bool is_expected) {
-  expects_more_ = is_expected;
+void RouteWindow::set_store_may_have_more(bool is_expected) {
+  store_may_have_more_ = is_expected;
   (void)limits(window_.load());
 }
 
 bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left) {
-  const RelayOptions& options = setting_.options;
+  const RelayOptions& options = dependencies_.options;
   // The batch that shows a destination to be failing still counts, or a few bad events together would never end.
-  const bool may_wait = options.waits_while_failing && route_.gate->state().failing_since;
-  active_at_ = window_.time();
-  throttle_.set_zero(LockedGate(*route_.gate).follow_store(now) - active_at_);
-  store_time_at_stopwatch_zero_ = now - active_at_;
+  const bool was_failing_at_claim = options.waits_while_failing && route_.gate->state().failing_since;
+  last_held_events_at_ = window_.time();
+  throttle_.set_time_at_stopwatch_zero(LockedGate(*route_.gate).flow_time_from_store_time(now) - last_held_events_at_);
+  store_time_at_stopwatch_zero_ = now - last_held_events_at_;
   // An event that waits is not dead, whatever its attempts, so no later one may pass it.
-  ClaimTerms terms{.ordering = options.claim.ordering,
-                   .dead_head = may_wait ? DeadHead::block : options.claim.dead_head,
-                   .budget = delivery_budget_of(route_, left),
-                   .begin_until = active_at_ + std::min(kLongestWait, left),
-                   .pass = std::make_shared<Gate::Pass>(std::move(pass)),
-                   .ignores_other_claims = options.claim.ordering == Ordering::none && sender().overlaps_claims,
-                   .is_probe = route_.gate->is_down(),
-                   .may_wait = may_wait,
-                   .rejects_unreadable = options.rejects_unreadable};
+  ClaimSettings terms{.ordering = options.claim.ordering,
+                      .dead_head = was_failing_at_claim ? DeadHead::block : options.claim.dead_head,
+                      .budget = delivery_budget_of(route_, left),
+                      .start_deadline = last_held_events_at_ + std::min(kMaxWaitInWindow, left),
+                      .pass = std::make_shared<Gate::Pass>(std::move(pass)),
+                      .ignores_other_claims = options.claim.ordering == Ordering::none && sender().overlaps_claims,
+                      .is_probe = route_.gate->is_down(),
+                      .was_failing_at_claim = was_failing_at_claim,
+                      .rejects_unreadable = options.rejects_unreadable};
   if (window_.add(std::move(events), std::move(terms))) return true;
   sender().sender->wake();
   return false;
@@ -144,95 +147,97 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
 
 bool RouteWindow::make_room_for_crash_suspect() {
   const WindowLoad load = window_.load();
-  if (load.held() == 0 || (load.held() == load.under_way && window_.time() >= load.last_begin + kLongestWait))
+  if (load.held() == 0 || (load.held() == load.under_way && window_.time() >= load.last_start_at + kMaxWaitInWindow))
     return true;
   window_.give_back();
-  no_claims_until_ = load.last_begin + kLongestWait;
+  no_claims_until_ = load.last_start_at + kMaxWaitInWindow;
   return false;
 }
 
-bool RouteWindow::tend() {
+bool RouteWindow::check_slow_deliveries() {
   Gate& gate = *route_.gate;
   const WindowLoad before = window_.load();
-  if (before.held() == 0 && !is_slow_ && !hanging_delivery_) return false;
+  if (before.held() == 0 && !are_deliveries_slow_ && !hanging_delivery_) return false;
   if (before.waiting > 0 && gate.is_paused()) window_.give_back();
-  const bool has_slow_events = window_.give_back_late();
+  const bool has_slow_events = window_.release_overdue_events();
   const WindowLoad load = window_.load();
   const Duration now = window_.time();
-  if (load.waiting < before.waiting && load.last_begin == before.last_begin) gave_back_at_ = now;
-  if (const std::optional<Duration> due = time_to_free_followers(load); due && now >= *due) {
+  if (load.waiting < before.waiting && load.last_start_at == before.last_start_at) late_events_released_at_ = now;
+  if (const std::optional<Duration> due = follower_release_time(load); due && now >= *due) {
     window_.give_back();
-    followers_freed_for_ = load.last_begin;
+    followers_released_for_ = load.last_start_at;
   }
-  report_hanging(load, now);
-  if (load.held() > 0) active_at_ = now;
-  const bool was_slow = is_slow_;
-  is_slow_ = now >= time_when_busy_slots_count_as_slow(load).value_or(Duration::max()) ||
-             (now - active_at_ < kSlowIsRemembered && window_.is_slower_than(kSlowDelivery / (was_slow ? 2 : 1)));
-  if (was_slow || is_slow_) gate.set_slow(is_slow_);  // Other workers may share the gate.
-  return has_slow_events || (is_slow_ && !was_slow);
+  report_hanging_delivery(load, now);
+  if (load.held() > 0) last_held_events_at_ = now;
+  const bool was_slow = are_deliveries_slow_;
+  are_deliveries_slow_ = now >= time_when_busy_slots_count_as_slow(load).value_or(Duration::max()) ||
+                         (now - last_held_events_at_ < kSlowStateLifetime &&
+                          window_.is_slower_than(kSlowDeliveryThreshold / (was_slow ? 2 : 1)));
+  if (was_slow || are_deliveries_slow_) gate.set_slow(are_deliveries_slow_);  // Other workers may share the gate.
+  return has_slow_events || (are_deliveries_slow_ && !was_slow);
 }
 
 // A transport ends a delivery at its budget, but a call that blocks, such as a C++ handler, can't be ended. The
 // heartbeat keeps its lease, so nothing else would tell of it.
-void RouteWindow::report_hanging(const WindowLoad& load, Duration now) {
-  const RelayOptions& options = setting_.options;
+void RouteWindow::report_hanging_delivery(const WindowLoad& load, Duration now) {
+  const RelayOptions& options = dependencies_.options;
   const Duration limit = options.claim.lease + route_.timeout;
   std::optional<PausedEndpoint> found;
   if (load.bytes_of_overdue_claims > 0)
-    window_.for_each_open([&](const Event& event, Duration age) {
+    window_.for_each_unfinished([&](const Event& event, Duration age) {
       if (age < limit || found) return;
       found = {Endpoint::of({.event_type = true}, event).name({.event_type = true}),
                store_time_at_stopwatch_zero_ + now - age, store_time_at_stopwatch_zero_ + now,
-               "the delivery of " + utf8::for_message(event.event_no) + ' ' + error_marks::kHasNotReturned + ' ' +
-                   format_duration(limit) + ", and holds up its worker"};
+               "the delivery of " + utf8::for_message(event.event_no) + ' ' + error_marks::kHandlerHasNotReturned +
+                   ' ' + format_duration(limit) + ", and holds up its worker"};
     });
   if (!found) return hanging_delivery_.reset();
   if (hanging_delivery_ && hanging_delivery_->error == found->error) return;
   hanging_delivery_ = std::make_shared<const PausedEndpoint>(std::move(*found));
-  LockedGate(*route_.gate).show_hanging(hanging_delivery_);
-  if (setting_.log)
-    setting_.log(LogLevel::warning,
-                 route_.name + " hangs for " + hanging_delivery_->name + ": " + hanging_delivery_->error);
+  LockedGate(*route_.gate).add_hanging_delivery(hanging_delivery_);
+  if (dependencies_.log)
+    dependencies_.log(LogLevel::warning,
+                      route_.name + " hangs for " + hanging_delivery_->name + ": " + hanging_delivery_->error);
 }
 
 // The moving average takes seconds to forget quick deliveries. Other relays would wait for the partitions meanwhile,
 // so a window whose slots all hang counts as slow without it.
 std::optional<Duration> RouteWindow::time_when_busy_slots_count_as_slow(const WindowLoad& load) const {
   if (load.under_way < sender().slots) return std::nullopt;
-  return load.last_begin + kLongestWait;
+  return load.last_start_at + kMaxWaitInWindow;
 }
 
 // Without ordering, the store would hand out the same followers again at once, so they stay. They are given back only
-// once for each `last_begin`: events that still count as waiting after that are finished, and can't be given back.
-std::optional<Duration> RouteWindow::time_to_free_followers(const WindowLoad& load) {
-  if (setting_.options.claim.ordering == Ordering::none || !is_filled_by_followers(load, limits(load)))
+// once for each `last_start_at`: events that still count as waiting after that are finished, and can't be given back.
+std::optional<Duration> RouteWindow::follower_release_time(const WindowLoad& load) {
+  if (dependencies_.options.claim.ordering == Ordering::none || !is_filled_by_followers(load, limits(load)))
     return std::nullopt;
-  if (followers_freed_for_ == load.last_begin) return std::nullopt;
-  return load.last_begin + kLongestWaitOfFollowers;
+  if (followers_released_for_ == load.last_start_at) return std::nullopt;
+  return load.last_start_at + kMaxFollowerWait;
 }
 
 bool RouteWindow::has_due_outcomes(bool before_claim) {
   const WindowLoad load = window_.load();
   if (load.ended == 0) return false;
-  return time_to_record(load, limits(load)) <= window_.time() ||
-         (before_claim && load.frees_aggregate && room().events > 0);
+  return outcome_record_deadline(load, limits(load)) <= window_.time() ||
+         (before_claim && load.unblocks_followers && room().events > 0);
 }
 
-std::optional<Duration> RouteWindow::next_step() {
+std::optional<Duration> RouteWindow::next_step_time() {
   const WindowLoad load = window_.load();
   std::optional<Duration> first;
-  for (const auto& due : {window_.announce_record_time(), window_.next_give_back_time(), time_to_free_followers(load),
-                          is_slow_ ? std::nullopt : time_when_busy_slots_count_as_slow(load),
-                          load.held() > 0 && no_claims_until_ > window_.time() ? no_claims_until_ : std::nullopt})
+  for (const auto& due :
+       {window_.announce_record_time(), window_.next_overdue_release_time(), follower_release_time(load),
+        are_deliveries_slow_ ? std::nullopt : time_when_busy_slots_count_as_slow(load),
+        load.held() > 0 && no_claims_until_ > window_.time() ? no_claims_until_ : std::nullopt})
     if (due) first = std::min(*due, first.value_or(*due));
   return first;
 }
 
-Window::Turn RouteWindow::deliver(Duration wait) {
+Window::SendRoundResult RouteWindow::deliver(Duration wait) {
   find_sender();
   ISender* const sender = this->sender().sender;
-  const DeliveryScope delivering(setting_.stop, *route_.gate);
+  const DeliveryScope delivering(dependencies_.stop, *route_.gate);
   try {
     if (is_delivery_paused()) window_.give_back();
     sender->advance(window_, window_.await_paced_start(wait));
@@ -243,7 +248,7 @@ Window::Turn RouteWindow::deliver(Duration wait) {
     sender->abandon();
     window_.end_all(Outcome::retry(std::string("the transport failed: ") + error.what()));
   }
-  return window_.end_turn();
+  return window_.end_send_round();
 }
 
 }  // namespace waybill

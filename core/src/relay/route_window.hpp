@@ -16,26 +16,26 @@ namespace waybill {
 /// second's work at the measured speed, and gives back events that have not begun within kLongestWait.
 class RouteWindow {
  public:
-  struct Setting {
+  struct Dependencies {
     const RelayOptions& options;
     const StopRequest& stop;
     const LogSink& log;
     std::function<Duration()> stopwatch;
-    bool uses_sender;  ///< Otherwise the transport gets whole batches, even if it has a sender.
+    bool uses_transport_sender;  ///< Otherwise the transport gets whole batches, even if it has a sender.
   };
-  struct Room {
+  struct ClaimCapacity {
     std::size_t events{0};
     std::size_t bytes{0};
   };
 
   /// The route, and what the setting refers to, must outlive it.
-  RouteWindow(Route& route, Setting setting);
+  RouteWindow(Route& route, Dependencies setting);
 
   /// Asks the transport for its sender. deliver() does that too, for a transport that is opened on its thread.
   void find_sender();
   [[nodiscard]] Window& window() noexcept { return window_; }
   /// Returns what the next claim may take.
-  [[nodiscard]] Room room();
+  [[nodiscard]] ClaimCapacity room();
   /// Returns how many deliveries its events may have under way at once.
   [[nodiscard]] std::size_t slots_needed(const WindowLoad& load) const noexcept {
     return std::min(load.open(), sender().slots * sender().events_per_slot);
@@ -43,7 +43,7 @@ class RouteWindow {
   /// Asks the gate for up to `most` events.
   [[nodiscard]] Gate::Pass admit(std::size_t most, Timestamp now);
   /// Call it after each step. Pass false if the claim has shown that the store has no more due events.
-  void expect_more(bool is_expected);
+  void set_store_may_have_more(bool is_expected);
   /// Adds claimed events. `left` is what remains of RelayOptions::delivery_budget since the claim. Returns whether the
   /// caller must now have deliver() called.
   [[nodiscard]] bool add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left);
@@ -55,20 +55,20 @@ class RouteWindow {
   /// Call it in each step. It gives back events that have waited too long, reports a delivery that hangs, and tells the
   /// gate whether deliveries are slow. Returns true if events have just passed kLongestWait while under way, or
   /// deliveries have just become slow.
-  [[nodiscard]] bool tend();
+  [[nodiscard]] bool check_slow_deliveries();
   /// Returns whether outcomes must be recorded now. Outcomes that let the store hand out later events of their
   /// aggregates would be due in a moment anyway, so with `before_claim` they are due if there is room for those events.
   [[nodiscard]] bool has_due_outcomes(bool before_claim = false);
   /// Returns when the window needs the next step, on its stopwatch.
-  [[nodiscard]] std::optional<Duration> next_step();
+  [[nodiscard]] std::optional<Duration> next_step_time();
 
   /// Lets the transport begin events and collect outcomes once, blocking for up to `wait`. An exception from the
   /// transport becomes the outcome of the deliveries under way.
-  [[nodiscard]] Window::Turn deliver(Duration wait);
+  [[nodiscard]] Window::SendRoundResult deliver(Duration wait);
 
  private:
   /// A sender, and what it has said about itself. It is asked once, on the thread that delivers.
-  struct Sender {
+  struct SenderInfo {
     ISender* sender{nullptr};
     std::size_t slots{1};
     std::size_t events_per_slot{1};
@@ -76,30 +76,30 @@ class RouteWindow {
     bool overlaps_claims{false};
   };
 
-  [[nodiscard]] const Sender& sender() const noexcept { return *sender_; }
+  [[nodiscard]] const SenderInfo& sender() const noexcept { return *sender_; }
   /// Computes the window's current limits, sets them in the window and returns them.
   [[nodiscard]] WindowLimits limits(const WindowLoad& load);
   /// If followers fill the window while slots are idle, returns when they should go back to the store.
-  [[nodiscard]] std::optional<Duration> time_to_free_followers(const WindowLoad& load);
-  void report_hanging(const WindowLoad& load, Duration now);
+  [[nodiscard]] std::optional<Duration> follower_release_time(const WindowLoad& load);
+  void report_hanging_delivery(const WindowLoad& load, Duration now);
   /// If all slots are busy, returns the time from which deliveries count as slow unless a slot becomes free.
   [[nodiscard]] std::optional<Duration> time_when_busy_slots_count_as_slow(const WindowLoad& load) const;
 
   Route& route_;
-  Setting setting_;
+  Dependencies dependencies_;
   Throttle throttle_;
   Window window_;
   BatchSender batch_sender_;
-  const Sender default_sender_{&batch_sender_, 1, setting_.options.claim.limit};
-  Sender transports_sender_;
-  std::atomic<const Sender*> sender_{&default_sender_};
-  bool expects_more_{true};
-  bool is_slow_{false};
-  Duration active_at_{0};
+  const SenderInfo default_sender_{&batch_sender_, 1, dependencies_.options.claim.limit};
+  SenderInfo transport_sender_;
+  std::atomic<const SenderInfo*> sender_{&default_sender_};
+  bool store_may_have_more_{true};
+  bool are_deliveries_slow_{false};
+  Duration last_held_events_at_{0};
   Timestamp store_time_at_stopwatch_zero_{};                ///< The store's time when the stopwatch showed 0.
   std::shared_ptr<const PausedEndpoint> hanging_delivery_;  ///< The delivery that the gate currently shows as hanging.
-  std::optional<Duration> gave_back_at_;
-  std::optional<Duration> followers_freed_for_;  ///< WindowLoad::last_begin when they were last given back.
+  std::optional<Duration> late_events_released_at_;
+  std::optional<Duration> followers_released_for_;  ///< WindowLoad::last_start_at when they were last given back.
   std::optional<Duration> no_claims_until_;  ///< Set by make_room_for_crash_suspect(): nothing is claimed until then.
 };
 

@@ -11,13 +11,13 @@ namespace waybill {
 
 /// The longest time between two tries at a row that another transaction has locked. A store leaves the holder of a
 /// lease several times as long before it lets others recover the event.
-inline constexpr Duration kLongestLockedPause = std::chrono::milliseconds{500};
+inline constexpr Duration kMaxLockedRowRetryDelay = std::chrono::milliseconds{500};
 
 /// Nothing announces that RelayOptions::may_deliver has become true, so it is asked again after this time.
 inline constexpr Duration kMayDeliverPollInterval = std::chrono::milliseconds{100};
 
 /// An event that has not begun so long after its claim goes back to the store.
-inline constexpr Duration kLongestWait = std::chrono::seconds{2};
+inline constexpr Duration kMaxWaitInWindow = std::chrono::seconds{2};
 
 [[nodiscard]] inline std::function<double()> random_source() {
   return [engine = std::mt19937_64(std::random_device{}())]() mutable {

@@ -12,10 +12,10 @@ namespace waybill {
 /// Says whether a relay has been asked to stop, or to hold its deliveries. Thread-safe.
 struct StopRequest {
   std::atomic<bool> forbids_new_deliveries{false};  ///< No further delivery may begin.
-  std::atomic<bool> interrupts{false};              ///< Deliveries under way should be aborted too.
+  std::atomic<bool> aborts_deliveries{false};       ///< Deliveries under way should be aborted too.
   std::function<bool()> may_deliver;                ///< See RelayOptions. It is set before the first delivery.
 
-  [[nodiscard]] bool is_held() const { return may_deliver && !may_deliver(); }
+  [[nodiscard]] bool is_delivery_suspended() const { return may_deliver && !may_deliver(); }
 };
 
 /// While an object of this class lives, is_delivery_paused() and is_delivery_interrupted() answer from it on the thread

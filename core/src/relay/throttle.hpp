@@ -17,17 +17,17 @@ namespace waybill {
 /// known. Deliveries under way are counted for this window alone, as slots are.
 class Throttle {
  public:
-  enum class Answer : std::uint8_t {
-    begun,      ///< The event may be sent now, and end() must follow.
-    wait,       ///< The event's endpoint is at its rate or concurrency, but other endpoints may take events.
-    all_wait,   ///< The whole destination is at its rate or concurrency, so no event may begin.
-    give_back,  ///< There is a pause or a Retry-After, so the event must go back to the store.
+  enum class Decision : std::uint8_t {
+    begun,                 ///< The event may be sent now, and end() must follow.
+    wait,                  ///< The event's endpoint is at its rate or concurrency, but other endpoints may take events.
+    destination_at_limit,  ///< The whole destination is at its rate or concurrency, so no event may begin.
+    give_back,             ///< There is a pause or a Retry-After, so the event must go back to the store.
   };
   /// What begin() has found out about one delivery. The caller keeps it for end().
   struct Ticket {
-    Try tried{};
+    DeliveryStart tried{};
     std::size_t load_at_endpoint{1};
-    std::size_t* count_of_endpoint{nullptr};
+    std::size_t* endpoint_in_flight_counter{nullptr};
     std::optional<Duration> retry_after{};  ///< With `give_back`, the delay after which the event is due again.
   };
 
@@ -35,12 +35,12 @@ class Throttle {
   explicit Throttle(const Route& route) : route_(route) {}
 
   /// Sets the flow control's time at which the window's stopwatch showed 0. Thread-safe.
-  void set_zero(Timestamp zero) noexcept { time_at_stopwatch_zero_ = zero; }
+  void set_time_at_stopwatch_zero(Timestamp zero) noexcept { time_at_stopwatch_zero_ = zero; }
   /// Call it before a sender's first delivery, on its thread.
   void set_timeout(Duration timeout) noexcept { timeout_ = timeout; }
   /// Decides whether the event may be sent now. `batch` is the number of events that begin together, or 0 if they begin
   /// one by one. `now` is the time on the window's stopwatch.
-  [[nodiscard]] Answer begin(const Event& event, std::size_t slots, std::size_t batch, Duration now, Ticket& ticket);
+  [[nodiscard]] Decision begin(const Event& event, std::size_t slots, std::size_t batch, Duration now, Ticket& ticket);
   /// Reports the outcome to the flow control.
   void end(const Event& event, const Outcome& outcome, const Ticket& ticket, Duration now);
   /// If the rate has made an event wait since the last call, returns the earliest time at which such an event may
@@ -53,8 +53,8 @@ class Throttle {
   const Route& route_;
   std::atomic<Timestamp> time_at_stopwatch_zero_{};
   Duration timeout_{0};
-  std::size_t under_way_{0};
-  std::map<Endpoint, std::size_t> under_way_by_endpoint_;  ///< The number of deliveries under way to each endpoint.
+  std::size_t in_flight_count_{0};
+  std::map<Endpoint, std::size_t> in_flight_by_endpoint_;  ///< The number of deliveries under way to each endpoint.
   std::optional<Duration> next_paced_start_;
 };
 

@@ -25,14 +25,15 @@ namespace waybill {
 /// that. The report ends when claims no longer meet the type.
 class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
  public:
-  using OnWaiting = std::function<void(const PausedEndpoint&)>;
+  using UnhandledTypeCallback = std::function<void(const PausedEndpoint&)>;
 
-  TypeFilter(std::set<std::string> types, OnWaiting on_waiting) : on_waiting_(std::move(on_waiting)) {
+  TypeFilter(std::set<std::string> types, UnhandledTypeCallback on_waiting)
+      : on_unhandled_type_(std::move(on_waiting)) {
     handled_types_.merge(types);
   }
 
   /// Returns the limits for a claim that begins now. `others` may be nullptr.
-  [[nodiscard]] std::shared_ptr<const EndpointLimits> for_claim(const EndpointLimits* others, Timestamp now);
+  [[nodiscard]] std::shared_ptr<const EndpointLimits> limits_for_claim(const EndpointLimits* others, Timestamp now);
   /// Returns when a claim should check whether the skipped types are still there, even if the store has not changed.
   [[nodiscard]] std::optional<Timestamp> next_check(Timestamp now) const;
   /// Adds the types that wait, as paused endpoints.
@@ -42,11 +43,11 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
   /// A type whose events claims have skipped, with the first and the last time that they did.
   struct SkippedType {
     Timestamp first;
-    Timestamp last;
+    Timestamp last_skipped_at;
     /// The number of its events that were skipped by the last series of closely following claims.
-    std::int64_t in_last_scan{0};
-    std::size_t claims_since{0};  ///< The number of claims since it was last skipped.
-    bool waits{false};            ///< It has been reported as waiting.
+    std::int64_t skipped_in_last_scan{0};
+    std::size_t claims_since_last_skip{0};  ///< The number of claims since it was last skipped.
+    bool is_reported_waiting{false};        ///< It has been reported as waiting.
   };
   using SkippedTypes = std::map<std::string, SkippedType, std::less<>>;
 
@@ -54,7 +55,7 @@ class TypeFilter : public std::enable_shared_from_this<TypeFilter> {
   [[nodiscard]] static PausedEndpoint as_paused_endpoint(const SkippedTypes::value_type& one);
 
   std::set<std::string, std::less<>> handled_types_;  ///< It never changes, so it needs no lock.
-  const OnWaiting on_waiting_;
+  const UnhandledTypeCallback on_unhandled_type_;
   mutable std::mutex mutex_;
   SkippedTypes skipped_types_;
 };

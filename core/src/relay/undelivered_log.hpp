@@ -15,10 +15,10 @@ namespace waybill {
 
 /// Logs the events that have died or expired, once the store has recorded that. A line for each event would fill the
 /// log when a whole backlog is rejected or stale. So the first is logged at once, and those that follow within
-/// kLogEvery are summed up in one line for each destination. Thread-compatible.
+/// kSummaryInterval are summed up in one line for each destination. Thread-compatible.
 class UndeliveredLog {
  public:
-  static constexpr Duration kLogEvery = std::chrono::seconds{10};
+  static constexpr Duration kSummaryInterval = std::chrono::seconds{10};
 
   /// `event_no` is empty if the relay has not read the event, as when its lease has run out.
   void add_dead(std::string_view destination, std::string_view event_no, std::string_view reason) {
@@ -35,7 +35,7 @@ class UndeliveredLog {
   }
 
   void flush_if_due(Timestamp now, const LogSink& log) {
-    if (unlogged_.empty() || (logged_at_ && std::chrono::abs(now - *logged_at_) < kLogEvery)) return;
+    if (unlogged_.empty() || (logged_at_ && std::chrono::abs(now - *logged_at_) < kSummaryInterval)) return;
     logged_at_ = now;
     flush(log);
   }
@@ -43,7 +43,7 @@ class UndeliveredLog {
   /// The sink may be empty.
   void flush(const LogSink& log) {
     for (const auto& [destination, one] : std::exchange(unlogged_, {})) {
-      if (log && one.dead > 0) log(LogLevel::warning, destination + ": " + deaths_in_words(one));
+      if (log && one.dead > 0) log(LogLevel::warning, destination + ": " + dead_events_message(one));
       if (log && one.expired > 0)
         log(LogLevel::warning, destination + ": " + counted(one.expired, "event") +
                                    " expired undelivered after its max_age of " + format_duration(one.max_age));
@@ -59,7 +59,7 @@ class UndeliveredLog {
     Duration max_age{0};
   };
 
-  [[nodiscard]] static std::string deaths_in_words(const UnloggedSummary& one) {
+  [[nodiscard]] static std::string dead_events_message(const UnloggedSummary& one) {
     constexpr std::size_t kLongestReason = 300;
     const std::string event = one.last_event_no.empty() ? "an event" : utf8::for_message(one.last_event_no);
     return event + (one.dead == 1 ? " is dead: " : " and " + std::to_string(one.dead - 1) + " more are dead: ") +

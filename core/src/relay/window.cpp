@@ -17,29 +17,29 @@
 namespace waybill {
 namespace {
 
-constexpr Duration kSlowLeader = std::chrono::seconds{1};
+constexpr Duration kSlowAggregateHeadThreshold = std::chrono::seconds{1};
 constexpr const char* kBehindFailureReason = "an earlier event of its aggregate was not delivered";
 
-bool stops_aggregate(const ClaimTerms& terms, const Event& event, const Outcome& outcome) {
+bool stops_aggregate(const ClaimSettings& terms, const Event& event, const Outcome& outcome) {
   return outcome.kind != Outcome::Kind::delivered && terms.ordering == Ordering::aggregate &&
-         !(terms.dead_head == DeadHead::skip && is_fatal(event, outcome));
+         !(terms.dead_head == DeadHead::skip && makes_event_dead(event, outcome));
 }
 
 }  // namespace
 
-bool Window::add(std::vector<Event> events, ClaimTerms terms) {
+bool Window::add(std::vector<Event> events, ClaimSettings terms) {
   std::optional<std::vector<Event>> whole = detail::with_long_texts(events);
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   Claim& claim = claims_.emplace_back(Claim{std::move(terms), std::move(events), std::move(whole)});
-  insert(claim, claim.with_long_texts ? *claim.with_long_texts : claim.stored);
-  load_.last_begin = now;
+  insert(claim, claim.with_long_texts ? *claim.with_long_texts : claim.owned_events);
+  load_.last_start_at = now;
   events_added_.notify_one();
   check_invariants();
   return !std::exchange(is_delivering_, true);
 }
 
-void Window::lend(std::span<const Event> events, ClaimTerms terms) {
+void Window::add_borrowed(std::span<const Event> events, ClaimSettings terms) {
   const std::lock_guard lock(mutex_);
   insert(claims_.emplace_back(Claim{std::move(terms)}), events);
 }
@@ -56,9 +56,9 @@ void Window::insert(Claim& claim, std::span<const Event> events) {
     entry.budget = claim.terms.budget;
     entry.claim = &claim;
     entry.aggregate = &aggregate;
-    entry.number = ++last_entry_number_;
+    entry.sequence_number = ++last_entry_number_;
     entry.before = std::exchange(aggregate.last, &entry);
-    (entry.before != nullptr ? entry.before->behind : aggregate.first) = &entry;
+    (entry.before != nullptr ? entry.before->next_in_aggregate : aggregate.first) = &entry;
     if (entry.before == nullptr) set_ready(entry, true);
     claim.bytes += content_bytes(events[at]);
     load_.retries += is_retry(events[at]) ? 1 : 0;
@@ -88,20 +88,21 @@ WindowLoad Window::load() {
 
 std::optional<Duration> Window::announce_record_time() {
   const std::lock_guard lock(mutex_);
-  return announced_record_time_ = time_to_record(current_load(), limits_);
+  return announced_record_time_ = outcome_record_deadline(current_load(), limits_);
 }
 
 WindowLoad Window::current_load() {
-  if (slots_in_use() > 0) pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, time());
+  if (slots_in_use() > 0)
+    delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, time());
   WindowLoad load = load_;
   load.ready = ready_entries_.size();
-  load.work_ahead = pace_.events_in(limits_.ahead, limits_.slots);
+  load.events_in_horizon = delivery_time_average_.events_deliverable_in(limits_.prefetch_horizon, limits_.slots);
   return load;
 }
 
 bool Window::is_slower_than(Duration time) {
   const std::lock_guard lock(mutex_);
-  return pace_.is_slower_than(time, slots_in_use());
+  return delivery_time_average_.is_slower_than(time, slots_in_use());
 }
 
 bool Window::is_delivering() const {
@@ -111,32 +112,32 @@ bool Window::is_delivering() const {
 
 void Window::give_back() {
   const std::lock_guard lock(mutex_);
-  for (Claim& claim : claims_) give_back_waiting(claim, time());
+  for (Claim& claim : claims_) release_waiting_events(claim, time());
 }
 
-bool Window::give_back_late() {
+bool Window::release_overdue_events() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   bool has_slow_events = false;
   for (Claim& claim : claims_) {
-    if (claim.is_late || now < claim.terms.begin_until) continue;
+    if (claim.is_late || now < claim.terms.start_deadline) continue;
     claim.is_late = true;
     // Without order, the store would hand out the followers of a slow event again at once, and they would fill the
     // window for as long as that takes. With a due time, they stand behind the new events.
     for (Entry& entry : claim.entries)
       if (entry.state == State::waiting && claim.terms.ordering == Ordering::none && entry.aggregate->under_way > 0 &&
-          now - entry.aggregate->first->times.begun >= kSlowLeader)
+          now - entry.aggregate->first->times.begun >= kSlowAggregateHeadThreshold)
         entry.outcome.retry_after = Duration{0};
-    give_back_waiting(claim, now);
+    release_waiting_events(claim, now);
     has_slow_events = has_slow_events || claim.open > 0;
   }
   return has_slow_events;
 }
 
-std::optional<Duration> Window::next_give_back_time() const {
+std::optional<Duration> Window::next_overdue_release_time() const {
   const std::lock_guard lock(mutex_);
   for (const Claim& claim : claims_)
-    if (!claim.is_late && claim.open > 0) return claim.terms.begin_until;
+    if (!claim.is_late && claim.open > 0) return claim.terms.start_deadline;
   return std::nullopt;
 }
 
@@ -149,7 +150,7 @@ void Window::supersede(std::span<const Event> claimed) {
           entry.is_superseded = true;
 }
 
-void Window::for_each_open(const std::function<void(const Event&, Duration)>& visit) const {
+void Window::for_each_unfinished(const std::function<void(const Event&, Duration)>& visit) const {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   for (const Claim& claim : claims_)
@@ -169,7 +170,7 @@ std::vector<EndedEvents> Window::take_ended() {
     all.push_back(take_ended_of_claim(*claim));
     if (claim->open == 0) finished.splice(finished.end(), claims_, claim);
   }
-  load_.frees_aggregate = load_.must_record = false;
+  load_.unblocks_followers = load_.must_record_now = false;
   announced_record_time_.reset();
   return all;
 }
@@ -189,12 +190,12 @@ EndedEvents Window::take_ended_of_claim(Claim& claim) {
     entry.state = State::taken;
     taken.outcomes.push_back(std::move(entry.outcome));
     taken.times.push_back(entry.times);
-    if (claim.stored.empty()) continue;
+    if (claim.owned_events.empty()) continue;
     if (entry.is_superseded) taken.superseded.push_back(taken.outcomes.size() - 1);
-    if (!is_whole) taken.events.push_back(std::move(claim.stored[at]));
+    if (!is_whole) taken.events.push_back(std::move(claim.owned_events[at]));
     if (claim.with_long_texts) (*claim.with_long_texts)[at] = {};
   }
-  if (is_whole) taken.events = std::move(claim.stored);
+  if (is_whole) taken.events = std::move(claim.owned_events);
   load_.ended -= claim.ended.size();
   claim.ended.clear();
   return taken;
@@ -205,10 +206,10 @@ BegunEvent* Window::begin_next() {
   const std::lock_guard lock(mutex_);
   for (std::size_t at = 0; at < ready_entries_.size();) {
     Entry& entry = *ready_entries_[at];
-    const Throttle::Answer answer = try_to_begin(entry, 0, now);
-    if (answer == Throttle::Answer::begun) return &entry;
-    if (answer == Throttle::Answer::all_wait) break;
-    if (answer == Throttle::Answer::wait) ++at;
+    const Throttle::Decision answer = try_to_begin(entry, 0, now);
+    if (answer == Throttle::Decision::begun) return &entry;
+    if (answer == Throttle::Decision::destination_at_limit) break;
+    if (answer == Throttle::Decision::wait) ++at;
   }
   return nullptr;
 }
@@ -216,8 +217,8 @@ BegunEvent* Window::begin_next() {
 BegunEvent* Window::begin_follower(BegunEvent& last) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
-  Entry* const entry = static_cast<Entry&>(last).behind;
-  if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Throttle::Answer::begun)
+  Entry* const entry = static_cast<Entry&>(last).next_in_aggregate;
+  if (entry == nullptr || entry->state != State::waiting || try_to_begin(*entry, 0, now) != Throttle::Decision::begun)
     return nullptr;
   entry->is_follower = true;
   return entry;
@@ -244,7 +245,7 @@ void Window::end_all(const Outcome& outcome) {
       if (entry.state == State::under_way) lost.push_back(&entry);
   // A sender that fails before it begins anything would otherwise be called for ever.
   if (lost.empty() && !ready_entries_.empty())
-    if (Entry& first = *ready_entries_.front(); try_to_begin(first, 1, now) == Throttle::Answer::begun)
+    if (Entry& first = *ready_entries_.front(); try_to_begin(first, 1, now) == Throttle::Decision::begun)
       lost.push_back(&first);
   const auto last = std::max_element(lost.rbegin(), lost.rend(),
                                      [](const Entry* a, const Entry* b) { return a->times.begun < b->times.begun; });
@@ -254,9 +255,9 @@ void Window::end_all(const Outcome& outcome) {
   }
 }
 
-Window::Turn Window::end_turn() {
+Window::SendRoundResult Window::end_send_round() {
   const std::lock_guard lock(mutex_);
-  const std::optional<Duration> due = time_to_record(current_load(), limits_);
+  const std::optional<Duration> due = outcome_record_deadline(current_load(), limits_);
   is_delivering_ = load_.open() > 0;
   const bool must_wake_worker = due && (!announced_record_time_ || *due < *announced_record_time_);
   if (must_wake_worker) announced_record_time_ = due;
@@ -281,22 +282,23 @@ std::optional<Duration> Window::time_to_paced_start() {
   return opening ? std::optional(*opening - now) : std::nullopt;
 }
 
-std::vector<BegunEvent*> Window::begin_together() {
+std::vector<BegunEvent*> Window::begin_batch() {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   std::vector<BegunEvent*> batch;
   const auto claim = std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open > 0; });
   if (claim == claims_.end()) return batch;
   // A turn with much less than the budget would fail for want of time, and that would cost attempts.
-  const Duration used = std::max(Duration{0}, now - claim->first_turn.emplace(claim->first_turn.value_or(now)));
-  if (used > claim->terms.budget / 10) give_back_waiting(*claim, now);
-  const std::size_t most = std::min(claim->next_turn, claim->open);
+  const Duration used =
+      std::max(Duration{0}, now - claim->first_batch_began_at.emplace(claim->first_batch_began_at.value_or(now)));
+  if (used > claim->terms.budget / 10) release_waiting_events(*claim, now);
+  const std::size_t most = std::min(claim->next_batch_limit, claim->open);
   batch.reserve(most);
   for (auto entry = claim->entries.begin(); entry != claim->entries.end() && batch.size() < most; ++entry) {
     if (entry->state != State::waiting) continue;
-    const Throttle::Answer answer = try_to_begin(*entry, most, now);
-    if (answer == Throttle::Answer::give_back) continue;
-    if (answer != Throttle::Answer::begun) break;
+    const Throttle::Decision answer = try_to_begin(*entry, most, now);
+    if (answer == Throttle::Decision::give_back) continue;
+    if (answer != Throttle::Decision::begun) break;
     entry->budget = claim->terms.budget - used;
     entry->times.is_batched_with_previous = !batch.empty();
     batch.push_back(&*entry);
@@ -305,7 +307,7 @@ std::vector<BegunEvent*> Window::begin_together() {
 }
 
 // Deliveries are reported to the throttle first, so that the flow control sees the batch's failures next to a success.
-void Window::end_together(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
+void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
   const auto for_each = [&](const auto& is_meant, const auto& end) {
@@ -322,35 +324,35 @@ void Window::end_together(std::span<BegunEvent* const> batch, std::vector<Outcom
   for_each([](const Outcome& one) { return one.kind == Outcome::Kind::delivered; }, ends);
   for_each([](const Outcome&) { return true; }, ends);
   Claim& claim = *static_cast<Entry*>(batch.front())->claim;
-  claim.next_turn = next;
-  if (next == 0) give_back_waiting(claim, now);
+  claim.next_batch_limit = next;
+  if (next == 0) release_waiting_events(claim, now);
   // A whole batch is worth a commit of its own.
-  load_.must_record = true;
+  load_.must_record_now = true;
 }
 
 // The rest changes the states, under the lock.
 
 /// `together` is 0 for an event that begins by itself.
-Throttle::Answer Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
-  const bool is_late = now >= entry.claim->terms.begin_until;
-  Throttle::Answer answer = Throttle::Answer::give_back;
+Throttle::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
+  const bool is_late = now >= entry.claim->terms.start_deadline;
+  Throttle::Decision answer = Throttle::Decision::give_back;
   if (is_late || is_delivery_paused()) {
     entry.outcome.reason = is_late ? "the batch's time is up" : "the relay stops, or its destination was paused";
   } else {
     const std::size_t slots = together != 0 ? limits_.largest_batch : limits_.slots;
     answer = throttle_ != nullptr ? throttle_->begin(*entry.event, slots, together, now, entry.ticket)
-                                  : Throttle::Answer::begun;
-    if (answer == Throttle::Answer::give_back) entry.outcome.reason = "the destination takes nothing now";
+                                  : Throttle::Decision::begun;
+    if (answer == Throttle::Decision::give_back) entry.outcome.reason = "the destination takes nothing now";
     if (entry.ticket.retry_after) entry.outcome.retry_after = entry.ticket.retry_after;
   }
-  if (answer == Throttle::Answer::begun) begin(entry, now);
-  if (answer == Throttle::Answer::give_back) give_back(entry, now);
+  if (answer == Throttle::Decision::begun) begin(entry, now);
+  if (answer == Throttle::Decision::give_back) give_back(entry, now);
   return answer;
 }
 
 void Window::begin(Entry& entry, Duration now) {
   invariant(entry.state == State::waiting, "only an event that waits begins");
-  pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, now);
+  delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, now);
   set_ready(entry, false);
   entry.state = State::under_way;
   entry.times = {now, now, true};
@@ -358,12 +360,12 @@ void Window::begin(Entry& entry, Duration now) {
   ++entry.aggregate->under_way;
   --load_.waiting;
   ++load_.under_way;
-  load_.last_begin = now;
+  load_.last_start_at = now;
 }
 
 void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now) {
   invariant(entry.state == State::under_way, "only an event under way gets an outcome or is put back");
-  pace_.pass(slots_in_use(), limits_.slots * limits_.per_slot, now);
+  delivery_time_average_.advance_to(slots_in_use(), limits_.slots * limits_.events_per_delivery, now);
   if (throttle_ != nullptr) throttle_->end(*entry.event, outcome, entry.ticket, now);
   entry.state = state;
   entry.times.ended = now;
@@ -375,7 +377,7 @@ void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Durat
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
   if (outcome.is_unreadable && entry.claim->terms.rejects_unreadable) outcome.kind = Outcome::Kind::rejected;
   leave_slot(entry, outcome, State::finished, now);
-  if (!is_untried(outcome)) pace_.note_end();
+  if (!is_untried(outcome)) delivery_time_average_.count_finished_delivery();
   entry.outcome = std::move(outcome);
   advance_aggregate(*entry.aggregate, now);
 }
@@ -396,14 +398,14 @@ void Window::give_back(Entry& entry, Duration now) {
   advance_aggregate(aggregate, now);
 }
 
-void Window::give_back_waiting(Claim& claim, Duration now) {
+void Window::release_waiting_events(Claim& claim, Duration now) {
   if (claim.open == 0) return;
   for (Entry& entry : claim.entries) give_back(entry, now);
 }
 
 void Window::hold_back_followers(const Entry& entry, Duration now) {
-  for (Entry* next = entry.behind; next != nullptr && !next->is_behind_failure;) {
-    Entry& follower = *std::exchange(next, next->behind);
+  for (Entry* next = entry.next_in_aggregate; next != nullptr && !next->is_behind_failure;) {
+    Entry& follower = *std::exchange(next, next->next_in_aggregate);
     follower.is_behind_failure = true;
     if (follower.state != State::waiting) continue;
     if (follower.outcome.reason.empty()) follower.outcome.reason = kBehindFailureReason;
@@ -418,8 +420,8 @@ void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
     // This event was sent before an earlier one failed. To keep the order, it must be sent again after that one.
     if (entry.is_behind_failure && entry.is_follower) entry.outcome = Outcome::not_attempted(kBehindFailureReason);
     if (stops_aggregate(entry.claim->terms, *entry.event, entry.outcome)) hold_back_followers(entry, now);
-    const bool is_last = entry.behind == nullptr && entry.claim->terms.ordering == Ordering::aggregate;
-    load_.frees_aggregate = load_.frees_aggregate || is_last;
+    const bool is_last = entry.next_in_aggregate == nullptr && entry.claim->terms.ordering == Ordering::aggregate;
+    load_.unblocks_followers = load_.unblocks_followers || is_last;
     remove(entry, now);
   }
   if (aggregate.first == nullptr)
@@ -430,8 +432,8 @@ void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
 
 void Window::remove(Entry& entry, Duration now) {
   set_ready(entry, false);
-  (entry.before != nullptr ? entry.before->behind : entry.aggregate->first) = entry.behind;
-  (entry.behind != nullptr ? entry.behind->before : entry.aggregate->last) = entry.before;
+  (entry.before != nullptr ? entry.before->next_in_aggregate : entry.aggregate->first) = entry.next_in_aggregate;
+  (entry.next_in_aggregate != nullptr ? entry.next_in_aggregate->before : entry.aggregate->last) = entry.before;
   if (entry.state == State::waiting) entry.times = {now, now, false};
   entry.state = State::ended;
   Claim& claim = *entry.claim;
@@ -439,18 +441,19 @@ void Window::remove(Entry& entry, Duration now) {
   --claim.open;
   load_.retries -= is_retry(*entry.event) ? 1 : 0;
   --load_.waiting;
-  if (load_.ended++ == 0) load_.first_end = now;
+  if (load_.ended++ == 0) load_.oldest_outcome_at = now;
   const bool is_outage = entry.outcome.kind == Outcome::Kind::unavailable && !entry.outcome.in_doubt;
-  load_.must_record = load_.must_record || is_outage || is_untried(entry.outcome);
+  load_.must_record_now = load_.must_record_now || is_outage || is_untried(entry.outcome);
 }
 
 void Window::set_ready(Entry& entry, bool is_ready) {
   if (std::exchange(entry.is_ready, is_ready) == is_ready) return;
-  if (is_ready && (ready_entries_.empty() || ready_entries_.back()->number < entry.number))
+  if (is_ready && (ready_entries_.empty() || ready_entries_.back()->sequence_number < entry.sequence_number))
     return ready_entries_.push_back(&entry);
   if (!is_ready && ready_entries_.front() == &entry) return ready_entries_.pop_front();
-  const auto place = std::partition_point(ready_entries_.begin(), ready_entries_.end(),
-                                          [&](const Entry* one) { return one->number < entry.number; });
+  const auto place = std::partition_point(ready_entries_.begin(), ready_entries_.end(), [&](const Entry* one) {
+    return one->sequence_number < entry.sequence_number;
+  });
   is_ready ? ready_entries_.insert(place, &entry) : ready_entries_.erase(place);
 }
 

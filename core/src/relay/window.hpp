@@ -21,21 +21,22 @@
 namespace waybill {
 
 /// Returns whether the event is dead after this outcome.
-[[nodiscard]] inline bool is_fatal(const Event& event, const Outcome& outcome) {
+[[nodiscard]] inline bool makes_event_dead(const Event& event, const Outcome& outcome) {
   return outcome.kind == Outcome::Kind::rejected ||
          (outcome.kind == Outcome::Kind::retry && std::int64_t{event.retry_count} + 1 >= event.max_retry_count);
 }
 
 /// The settings that apply to all events of one claim. Times are those of the window's stopwatch.
-struct ClaimTerms {
+struct ClaimSettings {
   Ordering ordering{Ordering::aggregate};
   DeadHead dead_head{DeadHead::block};
-  Duration budget{0};                     ///< The time limit of each delivery.
-  Duration begin_until{Duration::max()};  ///< Events that have not begun by then go back to the store.
+  Duration budget{0};                        ///< The time limit of each delivery.
+  Duration start_deadline{Duration::max()};  ///< Events that have not begun by then go back to the store.
   std::shared_ptr<Gate::Pass> pass{};
   bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
   bool is_probe{false};              ///< The destination was down at the claim.
-  bool may_wait{false};  ///< The destination was failing at the claim; see RelayOptions::waits_while_failing.
+  bool was_failing_at_claim{
+      false};  ///< The destination was failing at the claim; see RelayOptions::waits_while_failing.
   bool rejects_unreadable{false};
 };
 
@@ -47,7 +48,7 @@ struct EndedEvents {
     bool has_begun{false};
     bool is_batched_with_previous{false};  ///< It was sent in one batch with the event before it.
   };
-  ClaimTerms terms{};
+  ClaimSettings terms{};
   std::vector<Event> events{};  ///< It is empty if they were only lent to the window.
   std::vector<Outcome> outcomes{};
   std::vector<Times> times{};
@@ -63,7 +64,7 @@ struct EndedEvents {
 ///
 /// It guarantees that:
 ///  - the events of an aggregate begin in their order, and one at a time, unless the sender keeps the order itself
-///    (begin_follower(), begin_together()) or ClaimTerms::ignores_other_claims is set. A "follower" is an event behind
+///    (begin_follower(), begin_batch()) or ClaimSettings::ignores_other_claims is set. A "follower" is an event behind
 ///    another one of its aggregate;
 ///  - with Ordering::aggregate, the followers of an event that was not delivered go back to the store, unless that
 ///    event is dead and DeadHead::skip applies;
@@ -79,28 +80,28 @@ class Window final : public IWindow {
   // For the side that uses the store.
 
   /// Adds the events of one claim. Returns true if no thread is delivering, in which case the caller must start one.
-  [[nodiscard]] bool add(std::vector<Event> events, ClaimTerms terms);
+  [[nodiscard]] bool add(std::vector<Event> events, ClaimSettings terms);
   /// As add(), for events that outlive the window.
-  void lend(std::span<const Event> events, ClaimTerms terms);
+  void add_borrowed(std::span<const Event> events, ClaimSettings terms);
   void set_limits(const WindowLimits& limits);
   [[nodiscard]] WindowLoad load();
-  /// Returns when the outcomes must be recorded, and remembers that the caller knows. end_turn() then asks for a step
-  /// only if that time becomes earlier.
+  /// Returns when the outcomes must be recorded, and remembers that the caller knows. end_send_round() then asks for a
+  /// step only if that time becomes earlier.
   [[nodiscard]] std::optional<Duration> announce_record_time();
   [[nodiscard]] bool is_slower_than(Duration time);
   [[nodiscard]] bool is_delivering() const;
   /// Gives back the waiting events.
   void give_back();
-  /// Gives back the events that have waited past ClaimTerms::begin_until. Returns true, once for each claim, if other
-  /// events of such a claim are still under way.
-  [[nodiscard]] bool give_back_late();
-  /// Returns when give_back_late() has something to do.
-  [[nodiscard]] std::optional<Duration> next_give_back_time() const;
+  /// Gives back the events that have waited past ClaimSettings::start_deadline. Returns true, once for each claim, if
+  /// other events of such a claim are still under way.
+  [[nodiscard]] bool release_overdue_events();
+  /// Returns when release_overdue_events() has something to do.
+  [[nodiscard]] std::optional<Duration> next_overdue_release_time() const;
   /// Marks events in the window that have the same id and token as a newly claimed one, so that their outcomes are
   /// dropped. Relay::Impl::supersede() says how that can happen.
   void supersede(std::span<const Event> claimed);
   /// Calls `visit` for each event that has not ended, with the time for which it has been under way.
-  void for_each_open(const std::function<void(const Event&, Duration)>& visit) const;
+  void for_each_unfinished(const std::function<void(const Event&, Duration)>& visit) const;
   [[nodiscard]] std::vector<EndedEvents> take_ended();
 
   // For the side that delivers.
@@ -114,12 +115,12 @@ class Window final : public IWindow {
   void end_all(const Outcome& outcome);
   void set_slots(std::size_t slots);
 
-  struct Turn {
-    bool goes_on;           ///< Events are left, so the caller must take another turn.
+  struct SendRoundResult {
+    bool has_events_left;   ///< Events are left, so the caller must take another turn.
     bool must_wake_worker;  ///< Outcomes are due sooner than the worker knows, or all events have ended.
   };
   /// Call it after each ISender::advance().
-  [[nodiscard]] Turn end_turn();
+  [[nodiscard]] SendRoundResult end_send_round();
 
   /// Returns how long the sender may block: `longest`, or less if the rate lets a waiting event begin sooner. If an
   /// event waits for the rate and nothing is under way, it sleeps here instead, until then or until add(), and returns
@@ -130,10 +131,10 @@ class Window final : public IWindow {
   [[nodiscard]] std::optional<Duration> time_to_paced_start();
 
   /// Begins the waiting events of the oldest claim as one batch, in their order and including followers.
-  [[nodiscard]] std::vector<BegunEvent*> begin_together();
-  /// Ends a batch of begin_together(). Events that were not attempted wait again, and the claim's next batch takes up
+  [[nodiscard]] std::vector<BegunEvent*> begin_batch();
+  /// Ends a batch of begin_batch(). Events that were not attempted wait again, and the claim's next batch takes up
   /// to `next` of them. If `next` is 0, they go back to the store.
-  void end_together(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next);
+  void end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next);
 
  private:
   /// An event is `finished` when it has an outcome but an earlier event of its aggregate has none yet. It is `ended`
@@ -152,8 +153,8 @@ class Window final : public IWindow {
     Claim* claim{nullptr};
     Aggregate* aggregate{nullptr};
     Entry* before{nullptr};
-    Entry* behind{nullptr};
-    std::uint64_t number{0};
+    Entry* next_in_aggregate{nullptr};
+    std::uint64_t sequence_number{0};
     State state{State::waiting};
     bool is_ready{false};  ///< It is in `ready_entries_`.
     bool is_behind_failure{false};
@@ -164,28 +165,29 @@ class Window final : public IWindow {
     Outcome outcome{};
   };
   struct Claim {
-    ClaimTerms terms;
-    std::vector<Event> stored{};
+    ClaimSettings terms;
+    std::vector<Event> owned_events{};
     std::optional<std::vector<Event>> with_long_texts{};
     std::vector<Entry> entries{};
     std::vector<std::size_t> ended{};
     std::size_t open{0};  ///< The number of its events that have not ended.
     std::size_t bytes{0};
     bool is_late{false};
-    std::size_t next_turn{kUnlimited};     ///< See end_together().
-    std::optional<Duration> first_turn{};  ///< When its first batch began. All its batches share one time budget.
+    std::size_t next_batch_limit{kUnlimited};  ///< See end_batch().
+    std::optional<Duration>
+        first_batch_began_at{};  ///< When its first batch began. All its batches share one time budget.
   };
 
   void insert(Claim& claim, std::span<const Event> events);
   [[nodiscard]] std::size_t slots_in_use() const noexcept { return std::min(load_.under_way, limits_.slots); }
   [[nodiscard]] WindowLoad current_load();
-  [[nodiscard]] Throttle::Answer try_to_begin(Entry& entry, std::size_t together, Duration now);
+  [[nodiscard]] Throttle::Decision try_to_begin(Entry& entry, std::size_t together, Duration now);
   void begin(Entry& entry, Duration now);
   void leave_slot(Entry& entry, const Outcome& outcome, State state, Duration now);
   void finish(Entry& entry, Outcome outcome, Duration now);
   void return_to_waiting(Entry& entry, Duration now);
   void give_back(Entry& entry, Duration now);
-  void give_back_waiting(Claim& claim, Duration now);
+  void release_waiting_events(Claim& claim, Duration now);
   void hold_back_followers(const Entry& entry, Duration now);
   void advance_aggregate(Aggregate& aggregate, Duration now);
   void remove(Entry& entry, Duration now);
@@ -193,7 +195,7 @@ class Window final : public IWindow {
   [[nodiscard]] EndedEvents take_ended_of_claim(Claim& claim);
   /// It walks all events, so it is called when a claim comes or outcomes go, and not for each event.
   void check_invariants() const;
-  [[nodiscard]] static std::size_t count_and_check(const Aggregate& aggregate);
+  [[nodiscard]] static std::size_t check_and_count_entries(const Aggregate& aggregate);
 
   const std::function<Duration()> stopwatch_;
   Throttle* const throttle_;
@@ -205,7 +207,7 @@ class Window final : public IWindow {
   std::uint64_t last_entry_number_{0};
   WindowLimits limits_;
   WindowLoad load_;
-  Pace pace_;
+  DeliveryTimeAverage delivery_time_average_;
   bool is_delivering_{false};
   std::optional<Duration>
       announced_record_time_;  ///< The time for recording that the thread which uses the store knows of.

@@ -33,19 +33,20 @@ void Window::check_invariants() const {
   invariant(load_.bytes == counted.bytes, "a window's bytes are those of its claims");
   invariant(ready_entries_.size() == counted.ready, "each ready event is in the queue");
   invariant(std::is_sorted(ready_entries_.begin(), ready_entries_.end(),
-                           [](auto* a, auto* b) { return a->number < b->number; }),
+                           [](auto* a, auto* b) { return a->sequence_number < b->sequence_number; }),
             "ready events are queued in the order of their claims");
   std::size_t linked = 0;
-  for (const auto& [hash, aggregate] : aggregates_) linked += count_and_check(aggregate);
+  for (const auto& [hash, aggregate] : aggregates_) linked += check_and_count_entries(aggregate);
   invariant(linked == counted.open(), "each open event is in the list of its aggregate");
 }
 
-std::size_t Window::count_and_check(const Aggregate& aggregate) {
+std::size_t Window::check_and_count_entries(const Aggregate& aggregate) {
   std::size_t count = 0;
   std::size_t under_way = 0;
   const Entry* before = nullptr;
-  for (const Entry* entry = aggregate.first; entry != nullptr; before = entry, entry = entry->behind, ++count) {
-    invariant(entry->before == before && (before == nullptr || before->number < entry->number),
+  for (const Entry* entry = aggregate.first; entry != nullptr;
+       before = entry, entry = entry->next_in_aggregate, ++count) {
+    invariant(entry->before == before && (before == nullptr || before->sequence_number < entry->sequence_number),
               "an aggregate's events are linked in their order");
     invariant(entry->state < State::ended, "an event that has ended has left its aggregate");
     invariant(!entry->is_ready || before == nullptr, "only the first event of an aggregate is ready");

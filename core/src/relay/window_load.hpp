@@ -15,16 +15,17 @@ namespace waybill {
 
 /// The limits of a window. RouteWindow::limits() works them out anew before each use.
 struct WindowLimits {
-  std::size_t slots{1};     ///< The most deliveries that the sender can have under way.
-  std::size_t per_slot{1};  ///< The number of events in one delivery.
-  std::size_t batch{1};     ///< The most events of one claim, at the current speed of delivery.
+  std::size_t slots{1};                ///< The most deliveries that the sender can have under way.
+  std::size_t events_per_delivery{1};  ///< The number of events in one delivery.
+  std::size_t batch{1};                ///< The most events of one claim, at the current speed of delivery.
   std::size_t largest_batch{1};
   std::size_t concurrency{SIZE_MAX};  ///< The flow control's limit on deliveries under way.
-  std::size_t begins{SIZE_MAX};       ///< The number of deliveries that the flow control's rate allows within `ahead`.
-  std::size_t most{1};                ///< The most events that may be claimed and not yet recorded.
-  Duration ahead{0};                  ///< The window claims the work for this much time in advance.
+  std::size_t rate_limited_starts{
+      SIZE_MAX};        ///< The number of deliveries that the flow control's rate allows within `prefetch_horizon`.
+  std::size_t most{1};  ///< The most events that may be claimed and not yet recorded.
+  Duration prefetch_horizon{0};  ///< The window claims the work for this much time in advance.
   Duration record_within{0};
-  bool expects_more{true};  ///< The store may have due events that the window had no room for.
+  bool store_may_have_more{true};  ///< The store may have due events that the window had no room for.
 };
 
 /// The state of a window at one moment.
@@ -36,13 +37,13 @@ struct WindowLoad {
   std::size_t retries{0};                  ///< The events waiting or under way that have failed before.
   std::size_t bytes{0};                    ///< The size of all events in the window.
   std::size_t bytes_of_overdue_claims{0};  ///< The size of the events that were claimed more than kLongestWait ago.
-  std::size_t work_ahead{0};               ///< The number of events that can be delivered in WindowLimits::ahead.
-  Duration first_end{0};                   ///< When the oldest unrecorded outcome came in.
-  Duration last_begin{0};                  ///< When an event was last added or begun.
-  bool frees_aggregate{false};             ///< Once the outcomes are recorded, the store may hand out followers.
+  std::size_t events_in_horizon{0};  ///< The number of events that can be delivered in WindowLimits::prefetch_horizon.
+  Duration oldest_outcome_at{0};     ///< When the oldest unrecorded outcome came in.
+  Duration last_start_at{0};         ///< When an event was last added or begun.
+  bool unblocks_followers{false};    ///< Once the outcomes are recorded, the store may hand out followers.
   /// The outcomes must be recorded at once, because they are a whole batch's, show an outage, or free an event for
   /// other relays.
-  bool must_record{false};
+  bool must_record_now{false};
 
   [[nodiscard]] std::size_t open() const noexcept { return waiting + under_way; }
   [[nodiscard]] std::size_t held() const noexcept { return open() + ended; }
@@ -51,10 +52,10 @@ struct WindowLoad {
 /// Returns how many events the window should claim now. To keep claims large, it refills only when half of the events
 /// claimed in advance are used up. But it always asks for enough to fill its free slots.
 [[nodiscard]] inline std::size_t events_wanted(const WindowLoad& load, const WindowLimits& limits) noexcept {
-  const std::size_t most = std::min(limits.most, limits.begins);
+  const std::size_t most = std::min(limits.most, limits.rate_limited_starts);
   const std::size_t slots = std::min({limits.slots, limits.concurrency, most});
-  const std::size_t full = std::clamp(load.work_ahead * slots / limits.slots, slots, most);
-  const std::size_t for_slots = (slots - std::min(slots, load.under_way + load.ready)) * limits.per_slot;
+  const std::size_t full = std::clamp(load.events_in_horizon * slots / limits.slots, slots, most);
+  const std::size_t for_slots = (slots - std::min(slots, load.under_way + load.ready)) * limits.events_per_delivery;
   return std::max(for_slots, 2 * load.open() <= full + slots ? full - load.open() : 0);
 }
 
@@ -67,12 +68,12 @@ struct WindowLoad {
 
 /// Returns when the outcomes must be recorded, or nullopt if there are none. Outcomes wait a little in order to share a
 /// commit, and only a tenth as long if the window needs events that a step could bring.
-[[nodiscard]] inline std::optional<Duration> time_to_record(const WindowLoad& load,
-                                                            const WindowLimits& limits) noexcept {
+[[nodiscard]] inline std::optional<Duration> outcome_record_deadline(const WindowLoad& load,
+                                                                     const WindowLimits& limits) noexcept {
   if (load.ended == 0) return std::nullopt;
-  if (load.open() == 0 || load.must_record || load.ended >= limits.batch) return load.first_end;
-  const bool is_awaited = (limits.expects_more || load.frees_aggregate) && events_wanted(load, limits) > 0;
-  return load.first_end + limits.record_within / (is_awaited ? 10 : 1);
+  if (load.open() == 0 || load.must_record_now || load.ended >= limits.batch) return load.oldest_outcome_at;
+  const bool is_awaited = (limits.store_may_have_more || load.unblocks_followers) && events_wanted(load, limits) > 0;
+  return load.oldest_outcome_at + limits.record_within / (is_awaited ? 10 : 1);
 }
 
 }  // namespace waybill

@@ -34,7 +34,7 @@ class OptionResolver {
 
 /// Returns whether the process has set any polling interval itself. That setting is then meant for an idle relay too,
 /// so the rule `idle-poll` is ignored.
-bool sets_own_polling(const ServiceOptions& options) {
+bool has_explicit_poll_interval(const ServiceOptions& options) {
   const ServiceOptions usual;
   const auto is_pace = [](const std::string& name) { return name == "poll" || name == "recovery"; };
   return options.idle_poll != usual.idle_poll || options.poll != usual.poll || options.recovery != usual.recovery ||
@@ -72,7 +72,8 @@ ServiceOptions options_with_rules_applied(const StoreRules& rules, ServiceOption
   options.waits_while_failing = resolve("on-failing", options.waits_while_failing ? "wait" : "count") == "wait";
   options.probes_in_proportion =
       resolve("probes", options.probes_in_proportion ? "proportional" : "doubling") == "proportional";
-  if (!sets_own_polling(options)) options.idle_poll = parse_duration(rules.value("idle-poll")).value_or(Duration{0});
+  if (!has_explicit_poll_interval(options))
+    options.idle_poll = parse_duration(rules.value("idle-poll")).value_or(Duration{0});
   const std::string own_batch = std::to_string(options.batch);
   if (const std::string batch = resolve("batch", own_batch); batch != own_batch) {
     const detail::BatchRange range = detail::parse_batch_range(batch);

@@ -24,7 +24,7 @@ std::unique_ptr<IEventRepository> ConnectionPool::open(const Store::Connect& con
   const std::lock_guard lock(mutex_);
   std::unique_ptr<IEventRepository> store = connect();
   if (IServerConnection* const server = server_connection_of(*store)) {
-    std::weak_ptr<void>& connection = connections_[opened_++ % connections_.size()];
+    std::weak_ptr<void>& connection = connections_[repositories_opened_++ % connections_.size()];
     connection = server->share_connection(connection.lock());
   }
   return store;

@@ -21,7 +21,7 @@ class DeliveryPool {
   using Delivery = std::function<void()>;
 
   /// `on_end` is called after each delivery, on its thread.
-  explicit DeliveryPool(std::function<void()> on_end) : on_end_(std::move(on_end)) {}
+  explicit DeliveryPool(std::function<void()> on_end) : on_delivery_end_(std::move(on_end)) {}
   ~DeliveryPool() { end(); }
   DeliveryPool(const DeliveryPool&) = delete;
   DeliveryPool& operator=(const DeliveryPool&) = delete;
@@ -35,24 +35,25 @@ class DeliveryPool {
   /// Throws std::system_error if it has no thread and can't start one. The deliveries then wait for the next call.
   void add(std::vector<Delivery> deliveries) {
     const std::lock_guard lock(mutex_);
-    ++add_call_count_;
-    unfinished_of_last_add_ = deliveries.size();
+    ++last_batch_number_;
+    unfinished_in_last_batch_ = deliveries.size();
     unfinished_deliveries_ += deliveries.size();
     for (Delivery& delivery : deliveries) {
-      queued_deliveries_.emplace_back(std::move(delivery), add_call_count_);
+      queued_deliveries_.emplace_back(std::move(delivery), last_batch_number_);
       work_available_.notify_one();
     }
     try {
-      while (threads_.size() < unfinished_deliveries_) threads_.push_back(detail::start_thread([this] { serve(); }));
+      while (threads_.size() < unfinished_deliveries_)
+        threads_.push_back(detail::start_thread([this] { run_thread_loop(); }));
     } catch (const std::system_error&) {
       if (threads_.empty()) throw;  // Otherwise those that there are do it.
     }
   }
 
   /// Waits up to `longest` for the deliveries of the last add().
-  void await_last(Duration longest) {
+  void wait_for_last_batch(Duration longest) {
     std::unique_lock lock(mutex_);
-    last_add_finished_.wait_for(lock, longest, [this] { return unfinished_of_last_add_ == 0; });
+    last_batch_finished_.wait_for(lock, longest, [this] { return unfinished_in_last_batch_ == 0; });
   }
 
   /// Waits for the deliveries that have begun, and drops the others.
@@ -66,7 +67,7 @@ class DeliveryPool {
   }
 
  private:
-  void serve() {
+  void run_thread_loop() {
     for (;;) {
       std::unique_lock lock(mutex_);
       work_available_.wait(lock, [this] { return is_ending_ || !queued_deliveries_.empty(); });
@@ -77,20 +78,20 @@ class DeliveryPool {
       std::exchange(delivery, nullptr)();
       lock.lock();
       --unfinished_deliveries_;
-      if (call == add_call_count_ && --unfinished_of_last_add_ == 0) last_add_finished_.notify_all();
+      if (call == last_batch_number_ && --unfinished_in_last_batch_ == 0) last_batch_finished_.notify_all();
       lock.unlock();
-      on_end_();
+      on_delivery_end_();
     }
   }
 
-  std::function<void()> on_end_;
+  std::function<void()> on_delivery_end_;
   mutable std::mutex mutex_;
   std::condition_variable work_available_;
-  std::condition_variable last_add_finished_;
+  std::condition_variable last_batch_finished_;
   std::deque<std::pair<Delivery, std::uint64_t>>
       queued_deliveries_;  ///< Each has the number of the add() that gave it.
-  std::uint64_t add_call_count_{0};
-  std::size_t unfinished_of_last_add_{0};  ///< The unfinished deliveries of the last add().
+  std::uint64_t last_batch_number_{0};
+  std::size_t unfinished_in_last_batch_{0};  ///< The unfinished deliveries of the last add().
   std::size_t unfinished_deliveries_{0};
   bool is_ending_{false};
   std::vector<std::thread> threads_;

@@ -26,7 +26,7 @@ class DeliveryThread {
   /// Implements RelayOptions::on_work.
   void notify() {
     try {
-      if (!thread_.joinable()) thread_ = detail::start_thread([this] { serve(); });
+      if (!thread_.joinable()) thread_ = detail::start_thread([this] { run_thread_loop(); });
     } catch (const std::system_error&) {
       return deliver();  // The system has no thread to spare.
     }
@@ -65,7 +65,7 @@ class DeliveryThread {
     deliver_call_began_at_ = kIdle;
   }
 
-  void serve() {
+  void run_thread_loop() {
     for (;;) {
       std::unique_lock lock(mutex_);
       changed_.wait(lock, [this] { return has_work_ || is_ending_; });

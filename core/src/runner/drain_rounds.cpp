@@ -8,44 +8,47 @@
 
 namespace waybill {
 
-std::uint64_t DrainRounds::progress() const {
+std::uint64_t DrainCoordinator::progress() const {
   const std::lock_guard lock(mutex_);
   return progress_count_;
 }
 
-void DrainRounds::note_progress() {
+void DrainCoordinator::note_progress() {
   const std::lock_guard lock(mutex_);
   ++progress_count_;
 }
 
-DrainRounds::Next DrainRounds::await_others(std::size_t worker, std::uint64_t seen) {
+DrainCoordinator::NextAction DrainCoordinator::wait_for_other_workers(std::size_t worker, std::uint64_t seen) {
   std::unique_lock lock(mutex_);
   Worker& own = workers_[worker];
-  own.idle_at = seen;
+  own.idle_at_progress = seen;
   changed_.notify_all();
   const auto all_are = [this](const auto& is_so) { return std::all_of(workers_.begin(), workers_.end(), is_so); };
-  const auto is_idle = [](const Worker& one) { return one.has_ended || one.idle_at; };
-  const auto is_up_to_date = [this](const Worker& one) { return one.has_ended || one.idle_at == progress_count_; };
-  const auto round_ended = [&] { return stop_.is_stopping() || all_are(is_up_to_date); };
+  const auto is_idle = [](const Worker& one) { return one.has_ended || one.idle_at_progress; };
+  const auto is_up_to_date = [this](const Worker& one) {
+    return one.has_ended || one.idle_at_progress == progress_count_;
+  };
+  const auto round_ended = [&] { return stop_deadline_.is_stopping() || all_are(is_up_to_date); };
   do {
     changed_.wait_for(lock, kIdleWait, [&] { return round_ended() || (progress_count_ != seen && all_are(is_idle)); });
   } while (!round_ended() && progress_count_ == seen);
   if (round_ended()) {
-    if (full_scan_at_ != 0 && full_scan_at_ == progress_count_) return Next::end;
-    full_scan_at_ = ++progress_count_;  // Now no worker is up to date, so a new round begins.
+    if (full_scan_round_ != 0 && full_scan_round_ == progress_count_) return NextAction::end;
+    full_scan_round_ = ++progress_count_;  // Now no worker is up to date, so a new round begins.
     changed_.notify_all();
   }
-  own.idle_at.reset();
-  return std::exchange(own.full_scan_at, full_scan_at_) != full_scan_at_ ? Next::scan_fully : Next::claim;
+  own.idle_at_progress.reset();
+  return std::exchange(own.last_full_scan_round, full_scan_round_) != full_scan_round_ ? NextAction::scan_fully
+                                                                                       : NextAction::claim;
 }
 
-void DrainRounds::note_end_of(std::size_t worker) {
+void DrainCoordinator::mark_worker_ended(std::size_t worker) {
   const std::lock_guard lock(mutex_);
   workers_[worker].has_ended = true;
   changed_.notify_all();
 }
 
-void DrainRounds::notify_of_stop() noexcept {
+void DrainCoordinator::notify_of_stop() noexcept {
   const std::lock_guard lock(mutex_);
   changed_.notify_all();
 }

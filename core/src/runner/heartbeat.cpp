@@ -40,7 +40,7 @@ bool Heartbeat::run(IEventRepository& store, const StopDeadline& stop, std::vect
   return run_heartbeats_from(SteadyTime::max(), store, stop, std::move(renewals));
 }
 
-void Heartbeat::run_to_the_end(IEventRepository& store, std::vector<Renewal> renewals) {
+void Heartbeat::run_until_workers_end(IEventRepository& store, std::vector<Renewal> renewals) {
   (void)run_heartbeats_from(SteadyTime{}, store, StopDeadline{}, std::move(renewals));
 }
 
@@ -60,7 +60,7 @@ bool Heartbeat::run_heartbeats_from(SteadyTime next_beat, IEventRepository& stor
       may_hold_leases_ = !in_flight().empty();
       next_beat = may_hold_leases_ ? now + interval : kNever;
       lock.unlock();
-      if (!extend(store)) next_beat = std::min<SteadyTime>(next_beat, now + kLongestLockedPause);
+      if (!extend(store)) next_beat = std::min<SteadyTime>(next_beat, now + kMaxLockedRowRetryDelay);
       lock.lock();
     } else if (now >= next_renewal) {
       lock.unlock();
@@ -68,7 +68,7 @@ bool Heartbeat::run_heartbeats_from(SteadyTime next_beat, IEventRepository& stor
       first->due = std::chrono::steady_clock::now() + first->interval;
       lock.lock();
     } else {
-      changed_.wait_until(lock, std::min<SteadyTime>({stop.at(), next_beat, next_renewal, now + kLongestSleep}));
+      changed_.wait_until(lock, std::min<SteadyTime>({stop.at(), next_beat, next_renewal, now + kMaxWorkerSleep}));
     }
   }
   return true;

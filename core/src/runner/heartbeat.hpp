@@ -42,7 +42,7 @@ class Heartbeat {
   /// deadline comes first.
   [[nodiscard]] bool run(IEventRepository& store, const StopDeadline& stop, std::vector<Renewal> renewals);
   /// As run(), for deliveries that have outlasted the deadline. It extends their leases at once.
-  void run_to_the_end(IEventRepository& store, std::vector<Renewal> renewals);
+  void run_until_workers_end(IEventRepository& store, std::vector<Renewal> renewals);
   /// Waits without extending any lease. Returns whether all workers have ended in that time.
   [[nodiscard]] bool await_workers(Duration longest);
   /// Gives the events under way back to the store, and logs that.

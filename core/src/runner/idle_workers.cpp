@@ -13,8 +13,8 @@
 namespace waybill {
 namespace {
 
-constexpr int kPollsAtRest = 5;
-constexpr int kPollsWhileHeld = 2;
+constexpr int kIdlePollIntervalFactor = 5;
+constexpr int kPausedPollIntervalFactor = 2;
 constexpr Duration kLongestCommandCheckInterval = std::chrono::seconds{5};
 constexpr Duration kClockStepThreshold = std::chrono::milliseconds{500};
 
@@ -24,7 +24,7 @@ Duration time_until(SteadyTime moment) {
 
 Duration clock_offset(IEventRepository& store) { return store.now().time_since_epoch() - steady_time(); }
 
-bool is_paused_by_hand(std::span<const Route> routes) {
+bool are_all_routes_paused(std::span<const Route> routes) {
   return std::all_of(routes.begin(), routes.end(),
                      [](const Route& route) { return !route.transport || route.gate->is_paused(); });
 }
@@ -37,12 +37,12 @@ bool has_paused_endpoints(std::span<const Route> routes) {
 }  // namespace
 
 void IdleWorkers::open(IEventRepository& store) {
-  if (shares_polls()) clock_offset_ = clock_offset(store);
+  if (watcher_polls_for_all()) clock_offset_ = clock_offset(store);
 }
 
 void IdleWorkers::start(Duration idle_poll) noexcept {
   last_activity_at_ = steady_time();
-  idle_poll_ = idle_poll;
+  idle_poll_interval_ = idle_poll;
 }
 
 void IdleWorkers::notify_of_stop() noexcept {
@@ -53,22 +53,22 @@ void IdleWorkers::notify_of_stop() noexcept {
 void IdleWorkers::begin_step(RelayWorker& worker) {
   apply_commands(worker);
   const std::lock_guard lock(mutex_);
-  worker.alarms_seen = wake_ups_.alarms();
+  worker.wake_alls_seen = wake_ups_.wake_all_count();
 }
 
-bool IdleWorkers::has_missed_alarm(const RelayWorker& worker) const {
+bool IdleWorkers::has_missed_wake_all(const RelayWorker& worker) const {
   const std::lock_guard lock(mutex_);
-  return worker.alarms_seen != wake_ups_.alarms();
+  return worker.wake_alls_seen != wake_ups_.wake_all_count();
 }
 
-Duration IdleWorkers::plan_wait(RelayWorker& worker, const StepResult& step) const {
+Duration IdleWorkers::max_idle_wait(RelayWorker& worker, const StepResult& step) const {
   worker.wakes_on_commits = step.looked;
   worker.at_rest = step.at_rest || (options_.trust_wakeups && !step.looked);
-  const bool can_be_woken = step.looked || step.next_due || is_paused_by_hand(worker.routes());
-  Duration longest = can_be_woken && shares_polls() ? kLongestSleep : poll_interval(worker);
+  const bool can_be_woken = step.looked || step.next_due || are_all_routes_paused(worker.routes());
+  Duration longest = can_be_woken && watcher_polls_for_all() ? kMaxWorkerSleep : poll_interval(worker);
   const IdlePace idle = pace();
   if (can_be_woken && idle.is_slow()) longest = std::max(longest, idle.step(workers_.size()));
-  worker.is_held = !step.looked || (idle.is_slow() && has_paused_endpoints(worker.routes()));
+  worker.awaits_operator = !step.looked || (idle.is_slow() && has_paused_endpoints(worker.routes()));
   longest = std::min(longest, step.rescan_in.value_or(longest));
   return step.next_due ? std::clamp(*step.next_due - worker.repository->now(), Duration{0}, longest) : longest;
 }
@@ -80,7 +80,7 @@ Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
   if (worker.at_rest) {
     const bool is_any_held =
         std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return !one->wakes_on_commits; });
-    return std::min(options_.poll * (is_any_held ? kPollsWhileHeld : kPollsAtRest),
+    return std::min(options_.poll * (is_any_held ? kPausedPollIntervalFactor : kIdlePollIntervalFactor),
                     options_.poll + options_.relay.claim.lease / 2);
   }
   const Duration recovery = options_.relay.recovery_interval;
@@ -89,15 +89,16 @@ Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
 
 bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
   std::unique_lock lock(mutex_);
-  const Sleeper sleeper = wake_ups_.begin_wait(worker.number, worker.wakes_on_commits, worker.alarms_seen);
+  const WaitingWorker sleeper =
+      wake_ups_.begin_wait(worker.worker_index, worker.wakes_on_commits, worker.wake_alls_seen);
   bool saw_commit = false;
   std::exception_ptr error;
   while (!saw_commit && !error && !is_interrupted(sleeper) && std::chrono::steady_clock::now() < until) {
-    const bool watches = wake_ups_.try_to_watch(sleeper);
-    const std::uint64_t handovers = wake_ups_.handovers();
+    const bool watches = wake_ups_.try_become_watcher(sleeper);
+    const std::uint64_t watcher_changes = wake_ups_.watcher_changes();
     lock.unlock();
     try {
-      saw_commit = watches ? watch_store(worker, sleeper, until) : sleep(worker, sleeper, until, handovers);
+      saw_commit = watches ? watch_store(worker, sleeper, until) : sleep(worker, sleeper, until, watcher_changes);
     } catch (...) {
       error = std::current_exception();
     }
@@ -105,9 +106,9 @@ bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
   }
   // The store reports a call of wake() like a commit. With outcomes waiting, it is taken for wake(). A real commit is
   // not missed, because the step that records the outcomes also claims.
-  const bool has_outcomes = std::exchange(worker.has_outcomes, false);
-  saw_commit = saw_commit && !has_outcomes;
-  const bool goes_on = has_outcomes && !is_interrupted(sleeper);
+  const bool has_outcomes_to_record = std::exchange(worker.has_outcomes_to_record, false);
+  saw_commit = saw_commit && !has_outcomes_to_record;
+  const bool goes_on = has_outcomes_to_record && !is_interrupted(sleeper);
   if (wake_ups_.end_wait(sleeper, saw_commit)) changed_.notify_all();
   lock.unlock();
   if (saw_commit && worker.detects_commits()) note_activity();
@@ -117,26 +118,27 @@ bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
 
 void IdleWorkers::await_outcomes(RelayWorker& worker, Duration longest) {
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, longest, [&] { return std::exchange(worker.has_outcomes, false); });
+  changed_.wait_for(lock, longest, [&] { return std::exchange(worker.has_outcomes_to_record, false); });
 }
 
-void IdleWorkers::note_outcomes(RelayWorker& worker) noexcept {
+void IdleWorkers::wake_for_outcomes(RelayWorker& worker) noexcept {
   const std::lock_guard lock(mutex_);
-  if (std::exchange(worker.has_outcomes, true)) return;
-  if (wake_ups_.watcher() == worker.number && worker.wakes_on_commits) worker.repository->wake();
+  if (std::exchange(worker.has_outcomes_to_record, true)) return;
+  if (wake_ups_.watcher() == worker.worker_index && worker.wakes_on_commits) worker.repository->wake();
   changed_.notify_all();
 }
 
 // The caller holds the mutex.
-bool IdleWorkers::is_interrupted(const Sleeper& sleeper) const {
-  return stop_.is_stopping() || wake_ups_.is_woken(sleeper) || workers_[sleeper.worker]->has_outcomes;
+bool IdleWorkers::is_interrupted(const WaitingWorker& sleeper) const {
+  return stop_deadline_.is_stopping() || wake_ups_.is_woken(sleeper) ||
+         workers_[sleeper.worker]->has_outcomes_to_record;
 }
 
 // Waits until the next poll is due, and then polls.
-bool IdleWorkers::watch_store(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until) {
-  if (sleeper.wakes_on_commits && pace().is_slow()) return watch_store_slowly(worker, until);
+bool IdleWorkers::watch_store(RelayWorker& worker, const WaitingWorker& sleeper, SteadyTime until) {
+  if (sleeper.wakes_on_commits && pace().is_slow()) return watch_store_at_idle_pace(worker, until);
   const Duration interval =
-      std::min(poll_interval(worker), options_.steer ? kLongestCommandCheckInterval : kLongestSleep);
+      std::min(poll_interval(worker), options_.steer ? kLongestCommandCheckInterval : kMaxWorkerSleep);
   const SteadyTime poll_at = std::min<SteadyTime>(until, std::chrono::steady_clock::now() + interval);
   if (!sleeper.wakes_on_commits) {
     std::unique_lock lock(mutex_);
@@ -147,22 +149,22 @@ bool IdleWorkers::watch_store(RelayWorker& worker, const Sleeper& sleeper, Stead
   }
   if (poll_at == until) return false;
   apply_commands(worker);
-  if (shares_polls()) poll_for_all(worker);
+  if (watcher_polls_for_all()) poll_leases_and_clock(worker);
   if (pace().is_slow()) worker.status.note_step();
   return false;
 }
 
 // Works like watch_store(), for a relay that has been idle for a while. An operator's pause need not be noticed soon,
 // since each step checks for commands first.
-bool IdleWorkers::watch_store_slowly(RelayWorker& worker, SteadyTime until) {
+bool IdleWorkers::watch_store_at_idle_pace(RelayWorker& worker, SteadyTime until) {
   IStoreMaintenance& maintenance = *worker.repository->care();
   const bool is_any_held =
-      std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->is_held.load(); });
+      std::any_of(workers_.begin(), workers_.end(), [](const auto& one) { return one->awaits_operator.load(); });
   const Duration command_interval = is_any_held ? options_.poll : kLongestCommandCheckInterval;
   const Duration command_check_in =
       std::max(Duration{0}, commands_checked_at_.load() + command_interval - steady_time());
-  maintenance.doze(std::min({pace().look(), time_until(until), options_.steer ? command_check_in : kLongestSleep}));
-  if (stop_.is_stopping()) return false;
+  maintenance.doze(std::min({pace().look(), time_until(until), options_.steer ? command_check_in : kMaxWorkerSleep}));
+  if (stop_deadline_.is_stopping()) return false;
   if (worker.has_news()) return true;
   if (steady_time() >= commands_checked_at_.load() + command_interval) apply_commands(worker);
   worker.status.note_step();
@@ -171,18 +173,20 @@ bool IdleWorkers::watch_store_slowly(RelayWorker& worker, SteadyTime until) {
 
 // The watcher may have claimed later than this worker, and then does not report the commits in between. So the worker
 // asks the store once itself before it sleeps.
-bool IdleWorkers::sleep(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until, std::uint64_t handovers) {
+bool IdleWorkers::sleep(RelayWorker& worker, const WaitingWorker& sleeper, SteadyTime until,
+                        std::uint64_t watcher_changes) {
   if (sleeper.wakes_on_commits && worker.wait_for_work(Duration{0})) return true;
   worker.status.set_asleep(true);
   std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, until, [&] { return is_interrupted(sleeper) || wake_ups_.handovers() != handovers; });
+  changed_.wait_until(lock, until,
+                      [&] { return is_interrupted(sleeper) || wake_ups_.watcher_changes() != watcher_changes; });
   lock.unlock();
   worker.status.set_asleep(false);
   return false;
 }
 
 // Finds what no commit announces: a lease has run out, or the clock by which the workers planned their waits was set.
-void IdleWorkers::poll_for_all(RelayWorker& worker) {
+void IdleWorkers::poll_leases_and_clock(RelayWorker& worker) {
   const Duration offset = clock_offset(*worker.repository);
   const bool was_set = std::chrono::abs(offset - clock_offset_.exchange(offset)) > kClockStepThreshold;
   if (was_set || !worker.repository->expired(1).empty()) wake_all();
@@ -197,7 +201,7 @@ void IdleWorkers::apply_commands(RelayWorker& worker) {
 
 void IdleWorkers::wake_all() {
   note_activity();
-  raise_alarm();
+  signal_wake_all();
 }
 
 // Workers that have slowed down sleep for long. They are woken here, since their events may have been waiting for those
@@ -205,13 +209,13 @@ void IdleWorkers::wake_all() {
 void IdleWorkers::note_activity() {
   const bool was_slow = pace().is_slow();
   last_activity_at_ = steady_time();
-  if (was_slow) raise_alarm();
+  if (was_slow) signal_wake_all();
   if (options_.on_activity) options_.on_activity();
 }
 
-void IdleWorkers::raise_alarm() {
+void IdleWorkers::signal_wake_all() {
   const std::lock_guard lock(mutex_);
-  wake_ups_.raise_alarm();
+  wake_ups_.signal_wake_all();
   if (const auto watcher = wake_ups_.watcher()) workers_[*watcher]->repository->wake();
   changed_.notify_all();
 }

@@ -22,7 +22,7 @@ class IdleWorkers {
   /// The arguments must outlive it.
   IdleWorkers(const RelayWorkers& workers, const RunnerOptions& options, const StopDeadline& stop,
               ITelemetry& telemetry)
-      : workers_(workers), options_(options), stop_(stop), telemetry_(telemetry) {}
+      : workers_(workers), options_(options), stop_deadline_(stop), telemetry_(telemetry) {}
 
   /// Call it once all workers exist.
   void open(IEventRepository& store);
@@ -34,50 +34,53 @@ class IdleWorkers {
   /// Call it before each step of the worker. Throws what apply_commands() throws.
   void begin_step(RelayWorker& worker);
   /// Returns whether wake_all() was called since the worker's step began.
-  [[nodiscard]] bool has_missed_alarm(const RelayWorker& worker) const;
+  [[nodiscard]] bool has_missed_wake_all(const RelayWorker& worker) const;
   /// Returns the longest time to wait after a step that found nothing to do.
-  [[nodiscard]] Duration plan_wait(RelayWorker& worker, const StepResult& step) const;
-  /// Blocks until `until`, or until there may be work. Returns true if only note_outcomes() has ended the wait. Throws
-  /// StorageError.
+  [[nodiscard]] Duration max_idle_wait(RelayWorker& worker, const StepResult& step) const;
+  /// Blocks until `until`, or until there may be work. Returns true if only wake_for_outcomes() has ended the wait.
+  /// Throws StorageError.
   [[nodiscard]] bool wait(RelayWorker& worker, SteadyTime until);
-  /// Waits for note_outcomes() alone, also after the stop.
+  /// Waits for wake_for_outcomes() alone, also after the stop.
   void await_outcomes(RelayWorker& worker, Duration longest);
   /// Wakes the worker because its window needs a step. It implements RelayOptions::on_outcomes, and any thread may call
   /// it.
-  void note_outcomes(RelayWorker& worker) noexcept;
+  void wake_for_outcomes(RelayWorker& worker) noexcept;
 
   /// Applies operators' commands by calling RunnerOptions::steer, and wakes all workers if a gate has changed.
   void apply_commands(RelayWorker& worker);
   void wake_all();
   /// Call it when events were claimed or settled, so that polling returns to its full speed.
   void note_activity();
-  [[nodiscard]] IdlePace pace() const noexcept { return {idle_poll_, steady_time() - last_activity_at_.load()}; }
+  [[nodiscard]] IdlePace pace() const noexcept {
+    return {idle_poll_interval_, steady_time() - last_activity_at_.load()};
+  }
   /// Keeps the workers from slowing down while the store fails.
   void note_error() noexcept { last_activity_at_ = steady_time(); }
 
  private:
-  using Sleeper = WakeUps::Sleeper;
+  using WaitingWorker = WakeUps::WaitingWorker;
 
   /// Returns whether the watcher polls for all workers, so that the others need no timer.
-  [[nodiscard]] bool shares_polls() const noexcept { return options_.trust_wakeups && workers_.size() > 1; }
+  [[nodiscard]] bool watcher_polls_for_all() const noexcept { return options_.trust_wakeups && workers_.size() > 1; }
   [[nodiscard]] Duration poll_interval(const RelayWorker& worker) const;
-  [[nodiscard]] bool is_interrupted(const Sleeper& sleeper) const;
+  [[nodiscard]] bool is_interrupted(const WaitingWorker& sleeper) const;
   // These three return true if the store has had a commit.
-  [[nodiscard]] bool watch_store(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until);
-  [[nodiscard]] bool watch_store_slowly(RelayWorker& worker, SteadyTime until);
-  [[nodiscard]] bool sleep(RelayWorker& worker, const Sleeper& sleeper, SteadyTime until, std::uint64_t handovers);
-  void poll_for_all(RelayWorker& worker);
-  void raise_alarm();
+  [[nodiscard]] bool watch_store(RelayWorker& worker, const WaitingWorker& sleeper, SteadyTime until);
+  [[nodiscard]] bool watch_store_at_idle_pace(RelayWorker& worker, SteadyTime until);
+  [[nodiscard]] bool sleep(RelayWorker& worker, const WaitingWorker& sleeper, SteadyTime until,
+                           std::uint64_t watcher_changes);
+  void poll_leases_and_clock(RelayWorker& worker);
+  void signal_wake_all();
 
   const RelayWorkers& workers_;
   const RunnerOptions& options_;
-  const StopDeadline& stop_;
+  const StopDeadline& stop_deadline_;
   ITelemetry& telemetry_;
   mutable std::mutex mutex_;  ///< It guards `wake_ups_`, and RelayWorker::has_outcomes.
   std::condition_variable changed_;
   WakeUps wake_ups_;
   std::atomic<Duration> clock_offset_{};  ///< The store's clock minus the steady clock, at the last poll.
-  std::atomic<Duration> idle_poll_{};
+  std::atomic<Duration> idle_poll_interval_{};
   std::atomic<Duration> last_activity_at_{};     ///< The steady time of the last activity.
   std::atomic<Duration> commands_checked_at_{};  ///< The steady time of the last check for commands.
 };

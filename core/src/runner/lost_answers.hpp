@@ -12,7 +12,7 @@ namespace waybill {
 ///
 /// If the connection breaks during a claim's commit, the events may be leased although the relay never got them. No
 /// later claim finds them until the lease expires, so the drain would seem to be complete.
-class LostAnswers {
+class UnknownCommitTracker {
  public:
   void note(const StorageError& error) {
     if (error.code() == ErrorCode::outcome_unknown) last_unknown_outcome_error_ = error.what();

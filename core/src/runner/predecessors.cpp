@@ -17,7 +17,7 @@ bool may_hold_partitions(const ListedRelay& relay) {
   return !relay.partition_owner.empty() && (relay.write_once || !relay.partition_group.empty());
 }
 
-PartitionLease lease_of(const ListedRelay& relay) {
+PartitionLease partition_lease_of(const ListedRelay& relay) {
   return {relay.partition_group, relay.partition_owner, relay.lease, 1, steady_time};
 }
 
@@ -25,7 +25,7 @@ PartitionLease lease_of(const ListedRelay& relay) {
 
 void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log) try {
   for (const ListedRelay& relay : listed_relays(store)) {
-    PartitionLease lease = lease_of(relay);
+    PartitionLease lease = partition_lease_of(relay);
     if (!relay.is_dead || !may_hold_partitions(relay) || !lease.look(store).owner) continue;
     lease.resign(store);
     log(LogLevel::info, "the relay " + relay.owner + " has died, so its partitions are free");
@@ -34,19 +34,20 @@ void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log)
   // The relay's first claim tells what is wrong with the store, and one of the user's own need not keep notes.
 }
 
-bool finds_write_once_relays(IEventRepository& store, const RelayRegistration& relay) try {
-  return !relay.rivals(store).empty() || (!relay.writes_once() && count_unwritten(store).events != 0);
+bool needs_write_once_handover(IEventRepository& store, const RelayRegistration& relay) try {
+  return !relay.conflicting_relays(store).empty() ||
+         (!relay.is_write_once_relay() && count_unwritten(store).events != 0);
 } catch (const std::exception&) {
   return false;  // A relay that can't read notes goes by the rows.
 }
 
-void follow_write_once_relays(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
-                              const LogSink& log) try {
+void await_write_once_handover(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
+                               const LogSink& log) try {
   const std::unique_ptr<IEventRepository> connection = served.connect();
   IEventRepository& store = *connection;
-  for (const ListedRelay& rival : relay.rivals(store)) {
+  for (const ListedRelay& rival : relay.conflicting_relays(store)) {
     if (!rival.write_once) continue;
-    PartitionLease lease = lease_of(rival);
+    PartitionLease lease = partition_lease_of(rival);
     if (!lease.look(store).owner) continue;
     log(LogLevel::info, "waits until the write-once relay " + rival.owner + " has written what it has delivered");
     while (stop.sleep(kConflictPollInterval) && lease.look(store).owner) free_partitions_of_dead_relays(store, log);

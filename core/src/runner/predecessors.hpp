@@ -16,11 +16,11 @@ namespace waybill {
 void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log);
 
 /// Returns whether conflicting relays run, or have left delivery records. Call it after RelayRegistration::sign().
-[[nodiscard]] bool finds_write_once_relays(IEventRepository& store, const RelayRegistration& relay);
+[[nodiscard]] bool needs_write_once_handover(IEventRepository& store, const RelayRegistration& relay);
 
 /// Waits until the conflicting write-once relays have noticed this relay and have given up their leases. Then it
 /// updates the rows of the events that are only in delivery records. Errors of the store are logged.
-void follow_write_once_relays(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
-                              const LogSink& log);
+void await_write_once_handover(const Store& served, const RelayRegistration& relay, const StopFlag& stop,
+                               const LogSink& log);
 
 }  // namespace waybill

@@ -20,7 +20,7 @@
 
 namespace waybill {
 
-RunnerOptions Runner::completed(RunnerOptions options) {
+RunnerOptions Runner::with_defaults(RunnerOptions options) {
   if (options.partition_owner.empty()) options.partition_owner = unique_owner();
   if (options.workers.empty() || std::find(options.workers.begin(), options.workers.end(), 0U) != options.workers.end())
     throw ConfigError("a relay needs at least one worker for each route");
@@ -40,7 +40,7 @@ void Runner::open() {
   if (ClaimRequest& claim = options_.relay.claim; options_.lists_itself)
     apply_order_rules(read_rules(*first), claim.ordering, claim.dead_head, {}, log_);
   for (std::size_t route = 0; route < options_.workers.size(); ++route)
-    for (unsigned number = 0; number < options_.workers[route]; ++number) {
+    for (unsigned worker_index = 0; worker_index < options_.workers[route]; ++worker_index) {
       std::unique_ptr<IEventRepository> store = first ? std::exchange(first, nullptr) : pool.open(open_repository_);
       workers_.push_back(std::make_unique<RouteWorker>(workers_.size(), std::move(store), open_routes_(route),
                                                        options_of_next_worker(route), telemetry_, log_));
@@ -49,23 +49,23 @@ void Runner::open() {
     }
   if (!options_.partition_group.empty())
     partition_lease_ = std::make_unique<SharedPartitionLease>(
-        options_, std::move(gates), [this] { idle_.wake_all(); }, log_);
+        options_, std::move(gates), [this] { idle_workers_.wake_all(); }, log_);
   store_ = open_repository_();
   log_writer_findings(*store_, log_);
-  idle_.open(*store_);
+  idle_workers_.open(*store_);
   lock.unlock();
-  list_itself();
+  register_in_relay_list();
 }
 
-void Runner::adopt(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error) {
+void Runner::adopt_worker(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error) {
   const std::lock_guard lock(mutex_);
   workers_.push_back(std::move(worker));
   on_error_ = std::move(on_error);
 }
 
 void Runner::drain() noexcept {
-  drains_ = true;
-  idle_.wake_all();
+  is_draining_ = true;
+  idle_workers_.wake_all();
 }
 
 RelayOptions Runner::options_of_next_worker(std::size_t route) {
@@ -73,12 +73,14 @@ RelayOptions Runner::options_of_next_worker(std::size_t route) {
   if (worker_count() > 1) options.claim.owner += "/" + std::to_string(workers_.size());
   if (!options_.partition_group.empty()) options.partitions = [this, route] { return partition_lease_->held(route); };
   options.overlap = options_.overlap;
-  options.on_outcomes = [this, number = workers_.size()] { idle_.note_outcomes(*workers_[number]); };
-  options.on_claim = [this, number = workers_.size()] {
+  options.on_outcomes = [this, worker_index = workers_.size()] {
+    idle_workers_.wake_for_outcomes(*workers_[worker_index]);
+  };
+  options.on_claim = [this, worker_index = workers_.size()] {
     if (options_.relay.on_claim) options_.relay.on_claim();
     try {
-      idle_.apply_commands(
-          *workers_[number]);  // A claim that has waited for a lock may bring events written after a pause.
+      idle_workers_.apply_commands(
+          *workers_[worker_index]);  // A claim that has waited for a lock may bring events written after a pause.
     } catch (const std::exception&) {
       // The next step checks for commands again, and reports the error.
     }
@@ -88,38 +90,39 @@ RelayOptions Runner::options_of_next_worker(std::size_t route) {
 }
 
 // Relays must know of each other only on a table that supports write-once delivery.
-void Runner::list_itself() {
-  if (!entry_ && options_.lists_itself && store_->write_once_table() != nullptr)
-    entry_ = std::make_unique<RunnerEntry>(*store_, options_, workers_.front()->routes(), log_);
+void Runner::register_in_relay_list() {
+  if (!relay_list_entry_ && options_.lists_itself && store_->write_once_table() != nullptr)
+    relay_list_entry_ = std::make_unique<RunnerRegistration>(*store_, options_, workers_.front()->routes(), log_);
 }
 
 RunSummary Runner::run() {
   if (workers_.empty()) open();
-  list_itself();
+  register_in_relay_list();
   IStoreMaintenance* const maintenance = heartbeat_store().care();
   const bool tends_file = store_ && maintenance != nullptr;
   std::shared_ptr<void> file_watch = tends_file ? maintenance->watch_file() : nullptr;
-  if (entry_ && entry_->follows_write_once())
-    follow_write_once_relays(Store(open_repository_), entry_->registration(), stopped_, log_);
+  if (relay_list_entry_ && relay_list_entry_->must_await_handover())
+    await_write_once_handover(Store(open_repository_), relay_list_entry_->registration(), stop_flag_, log_);
 
-  stop_.restart(options_.shutdown_deadline);
+  stop_deadline_.restart(options_.shutdown_deadline);
   for (const auto& worker : workers_) worker->status.note_step();
   heartbeat_.note_start_of_workers();
-  idle_.start(maintenance != nullptr && maintenance->can_doze() && !drains_ ? options_.idle_poll : Duration{0});
+  idle_workers_.start(maintenance != nullptr && maintenance->can_doze() && !is_draining_ ? options_.idle_poll
+                                                                                         : Duration{0});
   for (const auto& worker : workers_) start(*worker);
-  const bool have_ended = heartbeat_.run(heartbeat_store(), stop_, renewals(true));
+  const bool have_ended = heartbeat_.run(heartbeat_store(), stop_deadline_, renewals(true));
 
   if (partition_lease_) partition_lease_->resign(*store_);
   if (!have_ended) end_stuck_deliveries();
-  if (!lingers()) entry_.reset();
+  if (!lingers()) relay_list_entry_.reset();
   file_watch.reset();
   // If the relay is only ever run as a drain, as from cron, nothing else maintains the store's file. That is done last,
   // so that it delays no delivery.
-  if (tends_file && drains_ && !stop_.is_stopping()) maintenance->tend_file();
+  if (tends_file && is_draining_ && !stop_deadline_.is_stopping()) maintenance->tend_file();
   for (const auto& worker : workers_)
     if (worker->ended && worker->thread.joinable()) worker->thread.join();
   const auto has_one_down = [](const auto& worker) { return worker->ended && worker->is_any_down(); };
-  const bool is_down = drains_ && std::any_of(workers_.begin(), workers_.end(), has_one_down);
+  const bool is_down = is_draining_ && std::any_of(workers_.begin(), workers_.end(), has_one_down);
   const std::lock_guard lock(mutex_);
   summary_.breaker_open |= is_down;
   return summary_;
@@ -128,24 +131,25 @@ RunSummary Runner::run() {
 // If no thread can be started, this retries with a backoff. After a stop the worker only has to finish, which it can do
 // on this thread.
 void Runner::start(RelayWorker& worker) {
-  for (Backoff backoff; !stop_.is_stopping(); pause(backoff.next())) {
+  for (Backoff backoff; !stop_deadline_.is_stopping(); pause(backoff.next())) {
     try {
-      worker.thread = detail::start_thread([this, &worker] { work(worker); });
+      worker.thread = detail::start_thread([this, &worker] { run_worker_loop(worker); });
       return;
     } catch (const std::system_error& error) {
       log_(LogLevel::error, std::string(worker.name()) + ": no thread can be started: " + error.what());
     }
   }
-  work(worker);
+  run_worker_loop(worker);
 }
 
 std::vector<Heartbeat::Renewal> Runner::renewals(bool with_partitions) {
-  constexpr Duration kEntryEvery = RelayRegistration::kRenewEvery;
+  constexpr Duration kEntryEvery = RelayRegistration::kEntryRenewalInterval;
   std::vector<Heartbeat::Renewal> all;
   if (partition_lease_ && with_partitions)
-    all.push_back({SteadyTime{}, partition_lease_->interval(), [this] { partition_lease_->keep(*store_); }});
-  if (entry_ && entry_->registration().must_renew())
-    all.push_back({Clock::now() + kEntryEvery, kEntryEvery, [this] { entry_->sign(); }});
+    all.push_back(
+        {SteadyTime{}, partition_lease_->interval(), [this] { partition_lease_->renew_and_log_errors(*store_); }});
+  if (relay_list_entry_ && relay_list_entry_->registration().must_renew_entry())
+    all.push_back({Clock::now() + kEntryEvery, kEntryEvery, [this] { relay_list_entry_->register_or_renew(); }});
   return all;
 }
 
@@ -158,38 +162,39 @@ void Runner::end_stuck_deliveries() {
   lock.unlock();
   for (const auto& worker : workers_) worker->interrupt();
   if (options_.on_stuck) options_.on_stuck();
-  if (heartbeat_.await_workers(kTimeToSettle)) {
+  if (heartbeat_.await_workers(kSettleTimeAfterInterrupt)) {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; it was ended, and will be repeated");
   } else if (options_.on_stuck) {
     heartbeat_.release(*store_);
   } else {
     log_(LogLevel::error, "a delivery did not end within the shutdown deadline; its events stay leased until it does");
-    lingering_ = detail::start_thread([this] { heartbeat_.run_to_the_end(heartbeat_store(), renewals(false)); });
+    overrun_heartbeat_thread_ =
+        detail::start_thread([this] { heartbeat_.run_until_workers_end(heartbeat_store(), renewals(false)); });
   }
 }
 
 void Runner::stop_within(Duration deadline) noexcept {
-  stop_.stop_within(deadline);
-  stopped_.stop();
+  stop_deadline_.stop_within(deadline);
+  stop_flag_.stop();
   const std::lock_guard lock(mutex_);
   for (const auto& worker : workers_) {
     worker->request_stop();
     worker->repository->wake();
   }
-  idle_.notify_of_stop();
-  drain_.notify_of_stop();
+  idle_workers_.notify_of_stop();
+  drain_coordinator_.notify_of_stop();
   heartbeat_.notify_of_stop();
 }
 
 void Runner::join_threads() {
   for (const auto& worker : workers_)
     if (worker->thread.joinable()) worker->thread.join();
-  if (lingering_.joinable()) lingering_.join();
+  if (overrun_heartbeat_thread_.joinable()) overrun_heartbeat_thread_.join();
 }
 
-void Runner::work(RelayWorker& worker) {
-  LostAnswers lost;
-  for (Backoff backoff; !stop_.is_stopping();) {
+void Runner::run_worker_loop(RelayWorker& worker) {
+  UnknownCommitTracker lost;
+  for (Backoff backoff; !stop_deadline_.is_stopping();) {
     try {
       if (!step(worker)) break;
       backoff.reset();
@@ -197,40 +202,41 @@ void Runner::work(RelayWorker& worker) {
       log_(LogLevel::error, std::string(worker.name()) + ": " + error.what());
       telemetry_.count("store_errors_total", {}, 1);
       worker.status.note_step(error.what());
-      idle_.note_error();
+      idle_workers_.note_error();
       if (options_.on_activity) options_.on_activity();
       if (on_error_) on_error_();
       const auto* storage = dynamic_cast<const StorageError*>(&error);
-      if (drains_ && storage != nullptr && !waiting_helps(storage->code())) {
+      if (is_draining_ && storage != nullptr && !waiting_helps(storage->code())) {
         const std::lock_guard lock(mutex_);
         summary_.store_error = error.what();
         break;
       }
-      if (drains_ && storage != nullptr && !worker.routes().empty()) lost.note(*storage);
+      if (is_draining_ && storage != nullptr && !worker.routes().empty()) lost.note(*storage);
       pause(backoff.next());
     }
   }
   finish(worker);
   worker.end_deliveries();
-  if (const std::string failure = stop_.is_stopping() ? "" : lost.failure(*worker.repository); !failure.empty()) {
+  if (const std::string failure = stop_deadline_.is_stopping() ? "" : lost.failure(*worker.repository);
+      !failure.empty()) {
     const std::lock_guard lock(mutex_);
     if (summary_.store_error.empty()) summary_.store_error = failure;
   }
   worker.ended = true;
-  drain_.note_end_of(worker.number);
+  drain_coordinator_.mark_worker_ended(worker.worker_index);
   heartbeat_.note_end_of_worker();
 }
 
 bool Runner::step(RelayWorker& worker) {
-  const std::uint64_t progress = drain_.progress();
+  const std::uint64_t progress = drain_coordinator_.progress();
   // This is asked before the claim, which then sees the last event of a source that has ended.
-  const bool may_end = drains_ && !(options_.expects_events && options_.expects_events());
-  idle_.begin_step(worker);
+  const bool may_end = is_draining_ && !(options_.expects_events && options_.expects_events());
+  idle_workers_.begin_step(worker);
   const SteadyTime begun = Clock::now();
   const StepResult result = worker.step();
   const auto took = std::chrono::duration_cast<Duration>(Clock::now() - begun);
   count(result);
-  if (result.claimed > 0 || result.settled > 0) idle_.note_activity();
+  if (result.claimed > 0 || result.settled > 0) idle_workers_.note_activity();
   worker.status.note_step();
 
   if (!result.finished.empty()) {
@@ -240,19 +246,19 @@ bool Runner::step(RelayWorker& worker) {
   if (result.more || (result.claimed > 0 && result.under_way == 0)) return true;
   // A drain is not over while partitions change hands.
   if (may_end && result.under_way == 0 && partition_lease_ &&
-      (!partition_lease_->renew(*worker.repository) || idle_.has_missed_alarm(worker))) {
+      (!partition_lease_->renew(*worker.repository) || idle_workers_.has_missed_wake_all(worker))) {
     pause(partition_lease_->interval() / 8);
     return true;
   }
   if (may_end && !result.limited) return continues_drain(worker, progress);
-  wait_for_work(worker, result, took, drains_ && !may_end ? DrainRounds::kIdleWait : Duration::max());
+  wait_for_work(worker, result, took, is_draining_ && !may_end ? DrainCoordinator::kIdleWait : Duration::max());
   return true;
 }
 
 bool Runner::continues_drain(RelayWorker& worker, std::uint64_t progress) {
-  const DrainRounds::Next next = drain_.await_others(worker.number, progress);
-  if (next == DrainRounds::Next::scan_fully) worker.look_everywhere();
-  return next != DrainRounds::Next::end;
+  const DrainCoordinator::NextAction next = drain_coordinator_.wait_for_other_workers(worker.worker_index, progress);
+  if (next == DrainCoordinator::NextAction::scan_fully) worker.look_everywhere();
+  return next != DrainCoordinator::NextAction::end;
 }
 
 void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest) {
@@ -260,7 +266,7 @@ void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Durati
   // Events that wait in the window begin without a step, and must not do so after `waybill pause` has returned.
   if (options_.steer && result.under_way > 1 && worker.step_due_in())
     longest = std::min<Duration>(longest, kInterruptLook);
-  const Duration wait = std::min(idle_.plan_wait(worker, result), longest);
+  const Duration wait = std::min(idle_workers_.max_idle_wait(worker, result), longest);
   const SteadyTime until = Clock::now() + wait;
   // Each commit wakes all workers, and most of them then claim nothing. So that these claims leave the store enough
   // time for its writers, a worker first ignores commits for a multiple of the time that its empty claim took.
@@ -274,7 +280,7 @@ void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Durati
   for (bool has_outcomes = false;; has_outcomes = true) {
     const std::optional<Duration> due = worker.step_due_in();
     if (due == Duration{0} || (has_outcomes && due.value_or(Duration::max()) > moment)) return;
-    if (!idle_.wait(worker, due ? std::min<SteadyTime>(until, Clock::now() + *due) : until)) return;
+    if (!idle_workers_.wait(worker, due ? std::min<SteadyTime>(until, Clock::now() + *due) : until)) return;
   }
 }
 
@@ -287,7 +293,7 @@ void Runner::finish(RelayWorker& worker) {
       const StepResult result = worker.finish();
       count(result);
       if (result.under_way == 0) return;
-      idle_.await_outcomes(worker, worker.step_due_in().value_or(kLongestLockedPause));
+      idle_workers_.await_outcomes(worker, worker.step_due_in().value_or(kMaxLockedRowRetryDelay));
       continue;
     } catch (const std::exception& error) {
       const auto* storage = dynamic_cast<const StorageError*>(&error);
@@ -302,7 +308,7 @@ void Runner::finish(RelayWorker& worker) {
 }
 
 void Runner::count(const StepResult& result) {
-  if (result.claimed > 0 || result.settled > 0) drain_.note_progress();
+  if (result.claimed > 0 || result.settled > 0) drain_coordinator_.note_progress();
   const std::lock_guard lock(mutex_);
   add(summary_.total, result);
   if (summary_.finished.empty()) summary_.finished = result.finished;

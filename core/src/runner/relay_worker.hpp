@@ -15,7 +15,7 @@
 
 namespace waybill {
 
-inline constexpr Duration kLongestSleep = std::chrono::hours{1};
+inline constexpr Duration kMaxWorkerSleep = std::chrono::hours{1};
 
 /// Shows whether a worker still does its work, for the readiness of the relay. Thread-safe.
 class WorkerStatus {
@@ -23,30 +23,30 @@ class WorkerStatus {
   /// Records that a step has ended. `problem` says why it failed, or is empty.
   void note_step(std::string problem = {}) {
     const std::lock_guard lock(mutex_);
-    last_step_ = std::chrono::steady_clock::now();
-    problem_ = std::move(problem);
+    last_step_at_ = std::chrono::steady_clock::now();
+    last_step_error_ = std::move(problem);
   }
   /// A worker that sleeps while another one watches the store takes no steps, and must not be reported as stalled.
   void set_asleep(bool is_asleep) {
     const std::lock_guard lock(mutex_);
     is_asleep_ = is_asleep;
-    last_step_ = std::chrono::steady_clock::now();
+    last_step_at_ = std::chrono::steady_clock::now();
   }
 
   [[nodiscard]] Duration since_last_step() const {
     const std::lock_guard lock(mutex_);
     return is_asleep_ ? Duration{0}
-                      : std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now() - last_step_);
+                      : std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now() - last_step_at_);
   }
   [[nodiscard]] std::string problem() const {
     const std::lock_guard lock(mutex_);
-    return problem_;
+    return last_step_error_;
   }
 
  private:
   mutable std::mutex mutex_;
-  SteadyTime last_step_{};
-  std::string problem_;
+  SteadyTime last_step_at_{};
+  std::string last_step_error_;
   bool is_asleep_{false};
 };
 
@@ -58,7 +58,7 @@ class WorkerStatus {
 class RelayWorker {
  public:
   RelayWorker(std::size_t place, std::unique_ptr<IEventRepository> store)
-      : number(place), repository(std::move(store)) {}
+      : worker_index(place), repository(std::move(store)) {}
   virtual ~RelayWorker() = default;
   RelayWorker(const RelayWorker&) = delete;
   RelayWorker& operator=(const RelayWorker&) = delete;
@@ -95,7 +95,7 @@ class RelayWorker {
   /// Returns for how long a transport has kept the worker from all other deliveries.
   [[nodiscard]] virtual Duration blocked_for() const noexcept = 0;
 
-  const std::size_t number;  ///< Its place among the runner's workers.
+  const std::size_t worker_index;  ///< Its place among the runner's workers.
   const std::unique_ptr<IEventRepository> repository;
   WorkerStatus status;
   std::atomic<bool> ended{false};
@@ -103,10 +103,10 @@ class RelayWorker {
   /// all commits since the last claim. So for a worker that does not claim, because its route is paused or down, such a
   /// wait would return at once, again and again.
   std::atomic<bool> wakes_on_commits{false};
-  std::atomic<bool> is_held{false};  ///< `waybill resume` or `waybill try` may give it work.
-  bool at_rest{false};               ///< No lease that runs out can bring it work.
-  std::uint64_t alarms_seen{0};      ///< WakeUps::alarms() when its last step began.
-  bool has_outcomes{false};          ///< Its window needs a step sooner. IdleWorkers' mutex guards this.
+  std::atomic<bool> awaits_operator{false};  ///< `waybill resume` or `waybill try` may give it work.
+  bool at_rest{false};                       ///< No lease that runs out can bring it work.
+  std::uint64_t wake_alls_seen{0};           ///< WakeUps::alarms() when its last step began.
+  bool has_outcomes_to_record{false};        ///< Its window needs a step sooner. IdleWorkers' mutex guards this.
   std::thread thread;
 };
 

@@ -1,7 +1,7 @@
 #pragma once
 // The loop that runs a relay's steps on threads. Its other jobs have classes of their own: IdleWorkers waits for work,
-// Heartbeat extends leases, DrainRounds ends a drain, SharedPartitionLease holds partitions, and RunnerEntry shows the
-// runner to other relays.
+// Heartbeat extends leases, DrainCoordinator ends a drain, SharedPartitionLease holds partitions, and
+// RunnerRegistration shows the runner to other relays.
 
 #include <numeric>
 #include <thread>
@@ -31,14 +31,14 @@ class Runner {
   using OpenRepository = RelayRunner::OpenRepository;
   using OpenRoutes = RelayRunner::OpenRoutes;
 
-  /// A runner that is given its worker with adopt() needs neither function.
+  /// A runner that is given its worker with adopt_worker() needs neither function.
   Runner(OpenRepository open_repository, OpenRoutes open_routes, RunnerOptions options, ITelemetry& telemetry,
          LogSink log)
       : open_repository_([this, open = std::move(open_repository)] {
           return detail::with_limited_transactions(open(), options_.relay.claim.lease);
         }),
         open_routes_(std::move(open_routes)),
-        options_(completed(std::move(options))),
+        options_(with_defaults(std::move(options))),
         telemetry_(telemetry),
         log_(log ? std::move(log) : [](LogLevel, std::string_view) {}) {}
 
@@ -50,8 +50,8 @@ class Runner {
   void open();
   /// An alternative to open(): runs this one worker, which must extend its leases itself. `on_error` may be empty, and
   /// is called after a step has failed.
-  void adopt(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error);
-  [[nodiscard]] IdleWorkers& idle_workers() noexcept { return idle_; }
+  void adopt_worker(std::unique_ptr<RelayWorker> worker, std::function<void()> on_error);
+  [[nodiscard]] IdleWorkers& idle_workers() noexcept { return idle_workers_; }
   RunSummary run();
   /// Turns the run into a drain, also while it runs. Thread-safe.
   void drain() noexcept;
@@ -62,8 +62,8 @@ class Runner {
   [[nodiscard]] std::string problem() const;
   [[nodiscard]] std::string store_error() const;
   /// Returns whether run() has left a thread behind that extends the leases of a delivery that hangs.
-  [[nodiscard]] bool lingers() const noexcept { return lingering_.joinable(); }
-  [[nodiscard]] IdlePace pace() const noexcept { return idle_.pace(); }
+  [[nodiscard]] bool lingers() const noexcept { return overrun_heartbeat_thread_.joinable(); }
+  [[nodiscard]] IdlePace pace() const noexcept { return idle_workers_.pace(); }
   [[nodiscard]] StepResult total() const {
     const std::lock_guard lock(mutex_);
     return summary_.total;
@@ -71,13 +71,13 @@ class Runner {
 
  private:
   /// Fills in defaults. Throws ConfigError if a route has no worker.
-  static RunnerOptions completed(RunnerOptions options);
+  static RunnerOptions with_defaults(RunnerOptions options);
   [[nodiscard]] std::size_t worker_count() const {
     return std::accumulate(options_.workers.begin(), options_.workers.end(), std::size_t{0});
   }
   [[nodiscard]] RelayOptions options_of_next_worker(std::size_t route);
   /// Adds the runner to the store's list of relays, if other relays need to know of it.
-  void list_itself();
+  void register_in_relay_list();
   void start(RelayWorker& worker);
   [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
   void end_stuck_deliveries();
@@ -85,7 +85,7 @@ class Runner {
   [[nodiscard]] IEventRepository& heartbeat_store() const { return store_ ? *store_ : *workers_.front()->repository; }
 
   // These run on a worker's thread. step() and continues_drain() return false when the worker is done.
-  void work(RelayWorker& worker);
+  void run_worker_loop(RelayWorker& worker);
   [[nodiscard]] bool step(RelayWorker& worker);
   [[nodiscard]] bool continues_drain(RelayWorker& worker, std::uint64_t progress);
   void wait_for_work(RelayWorker& worker, const StepResult& result, Duration took, Duration longest);
@@ -94,7 +94,7 @@ class Runner {
   void finish(RelayWorker& worker);
   void count(const StepResult& result);
   /// Sleeps, but not beyond stop().
-  void pause(Duration length) const { (void)stopped_.sleep(length); }
+  void pause(Duration length) const { (void)stop_flag_.sleep(length); }
 
   OpenRepository open_repository_;
   OpenRoutes open_routes_;
@@ -102,20 +102,20 @@ class Runner {
   ITelemetry& telemetry_;
   LogSink log_;
   std::function<void()> on_error_;
-  std::atomic<bool> drains_{options_.drain};
-  StopDeadline stop_;
-  StopFlag stopped_;          ///< It is set together with `stop_`, and ends sleeps.
+  std::atomic<bool> is_draining_{options_.drain};
+  StopDeadline stop_deadline_;
+  StopFlag stop_flag_;        ///< It is set together with `stop_deadline_`, and ends sleeps.
   mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
   RunSummary summary_;
   std::unique_ptr<SharedPartitionLease>
       partition_lease_;  ///< It is empty if the runner takes events of all partitions.
   RelayWorkers workers_;
-  IdleWorkers idle_{workers_, options_, stop_, telemetry_};
-  DrainRounds drain_{worker_count(), stop_};
+  IdleWorkers idle_workers_{workers_, options_, stop_deadline_, telemetry_};
+  DrainCoordinator drain_coordinator_{worker_count(), stop_deadline_};
   Heartbeat heartbeat_{workers_, options_.relay.claim.lease, telemetry_, log_};
   std::unique_ptr<IEventRepository> store_;  ///< The connection of run()'s own thread, and so of the heartbeat.
-  std::unique_ptr<RunnerEntry> entry_;
-  std::thread lingering_;  ///< Continues the heartbeat if a delivery still hangs when run() returns.
+  std::unique_ptr<RunnerRegistration> relay_list_entry_;
+  std::thread overrun_heartbeat_thread_;  ///< Continues the heartbeat if a delivery still hangs when run() returns.
 };
 
 }  // namespace waybill

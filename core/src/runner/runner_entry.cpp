@@ -9,7 +9,8 @@
 namespace waybill {
 namespace {
 
-ListedRelay listed_runner(const IEventRepository& store, const RunnerOptions& options, std::span<const Route> routes) {
+ListedRelay relay_list_entry_for_runner(const IEventRepository& store, const RunnerOptions& options,
+                                        std::span<const Route> routes) {
   ListedRelay relay{.owner = options.relay.claim.owner,
                     .lease = options.relay.claim.lease,
                     .serves_subscriptions = false,
@@ -30,19 +31,19 @@ ListedRelay listed_runner(const IEventRepository& store, const RunnerOptions& op
 
 }  // namespace
 
-RunnerEntry::RunnerEntry(IEventRepository& store, const RunnerOptions& options, std::span<const Route> routes,
-                         LogSink log)
+RunnerRegistration::RunnerRegistration(IEventRepository& store, const RunnerOptions& options,
+                                       std::span<const Route> routes, LogSink log)
     : store_(store),
       log_(std::move(log)),
-      registration_(listed_runner(store, options, routes), store.store_traits(), true) {
+      registration_(relay_list_entry_for_runner(store, options, routes), store.store_traits(), true) {
   free_partitions_of_dead_relays(store_, log_);
-  if (registration_.must_be_listed()) sign();
-  follows_write_once_ = finds_write_once_relays(store_, registration_);
+  if (registration_.must_be_listed()) register_or_renew();
+  must_await_handover_ = needs_write_once_handover(store_, registration_);
   set_conflicting_relay_search(
       [this](IEventRepository& own) { return registration_.yields_to_conflicting_relay(own, log_); });
 }
 
-RunnerEntry::~RunnerEntry() {
+RunnerRegistration::~RunnerRegistration() {
   set_conflicting_relay_search({});
   try {
     registration_.leave(store_);
@@ -51,12 +52,14 @@ RunnerEntry::~RunnerEntry() {
   }
 }
 
-void RunnerEntry::sign() try { (void)registration_.sign(store_, {}); } catch (const std::exception& error) {
+void RunnerRegistration::register_or_renew() try {
+  (void)registration_.register_or_renew(store_, {});
+} catch (const std::exception& error) {
   if (std::exchange(last_warning_, error.what()) != error.what())
     log_(LogLevel::warning, "showing this relay to others: " + last_warning_);
 }
 
-void RunnerEntry::set_conflicting_relay_search(std::function<bool(IEventRepository&)> search) {
+void RunnerRegistration::set_conflicting_relay_search(std::function<bool(IEventRepository&)> search) {
   if (const WriteOnce* once = store_.write_once())
     once->shared().set_default_conflicting_relay_search(std::move(search));
 }

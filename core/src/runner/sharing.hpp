@@ -17,7 +17,7 @@ namespace waybill {
 /// relay holds. If the last renewal is more than half a lease ago, the answer is none, so a relay that can't reach the
 /// store stops using its partitions before another relay can take them.
 ///
-/// Thread-safe, but only one thread may call keep().
+/// Thread-safe, but only one thread may call renew_and_log_errors().
 class SharedPartitionLease {
  public:
   /// `gates` has one gate for each route. The partition lease is two thirds of the events' lease, so a dead relay's
@@ -59,7 +59,7 @@ class SharedPartitionLease {
 
   /// Calls renew(), and logs and remembers its error. Workers without a partition rarely use the store, so they would
   /// not notice that it fails.
-  void keep(IEventRepository& store) {
+  void renew_and_log_errors(IEventRepository& store) {
     std::string problem;
     try {
       renew(store);
@@ -69,7 +69,7 @@ class SharedPartitionLease {
     }
     status_.note_step(std::move(problem));
   }
-  /// Returns the error of the last keep(), if it had one.
+  /// Returns the error of the last renew_and_log_errors(), if it had one.
   [[nodiscard]] std::string problem() const { return status_.problem(); }
 
   void resign(IEventRepository& store) {

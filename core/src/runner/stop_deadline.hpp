@@ -13,7 +13,7 @@ using SteadyTime = std::chrono::steady_clock::time_point;
 /// The deadline of stop_now(). It lets the deliveries that do not hang record their outcome.
 inline constexpr Duration kImmediateStopDeadline = std::chrono::milliseconds{200};
 /// The time that an interrupted delivery gets to end, and its worker to record it.
-inline constexpr Duration kTimeToSettle = std::chrono::seconds{1};
+inline constexpr Duration kSettleTimeAfterInterrupt = std::chrono::seconds{1};
 
 /// Says whether a runner was told to stop, and until when the deliveries under way may go on. Thread-safe. It wakes
 /// nobody: whoever sets it must then notify the threads that sleep.

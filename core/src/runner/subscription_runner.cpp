@@ -21,16 +21,17 @@ class SubscriptionWorker final : public RelayWorker {
       : RelayWorker(0, detail::with_limited_transactions(std::move(store), options.subscriptions.relay.claim.lease)),
         tables_(subscribed::tables_of(*repository)),
         idle_workers_(idle),
-        most_threads_(options.most_threads),
-        relay_(*repository, completed(std::move(options.subscriptions)), random_source(), telemetry, std::move(log)) {
-    if (most_threads_ == 0) throw ConfigError("subscriptions need at least one thread");
+        max_threads_(options.most_threads),
+        relay_(*repository, with_defaults(std::move(options.subscriptions)), random_source(), telemetry,
+               std::move(log)) {
+    if (max_threads_ == 0) throw ConfigError("subscriptions need at least one thread");
     relay_.open();
   }
 
   StepResult step() override {
     // A very short wait lets quick deliveries that began together be recorded together, and share the next read.
-    pool_.await_last(batching_wait_);
-    const std::size_t room = most_threads_ - std::min(most_threads_, pool_.running());
+    pool_.wait_for_last_batch(batching_wait_);
+    const std::size_t room = max_threads_ - std::min(max_threads_, pool_.running());
     const Duration begun = steady_time();
     SubscriptionRelay::Step step = relay_.step(room);
     batching_wait_ = std::min<Duration>((steady_time() - begun) / 2, std::chrono::milliseconds{2});
@@ -76,20 +77,20 @@ class SubscriptionWorker final : public RelayWorker {
   [[nodiscard]] Duration blocked_for() const noexcept override { return Duration{0}; }
 
  private:
-  SubscriptionOptions completed(SubscriptionOptions options) {
+  SubscriptionOptions with_defaults(SubscriptionOptions options) {
     RelayOptions& relay = options.relay;
     const std::string unique = unique_owner();
     relay.claim.owner = relay.claim.owner.empty() ? unique : relay.claim.owner + unique.substr(unique.rfind(':'));
     relay.stopwatch = steady_time;
-    relay.on_outcomes = [this] { idle_workers_.note_outcomes(*this); };
+    relay.on_outcomes = [this] { idle_workers_.wake_for_outcomes(*this); };
     return options;
   }
 
   ISubscriptionTables& tables_;
   IdleWorkers& idle_workers_;
-  std::size_t most_threads_;
+  std::size_t max_threads_;
   SubscriptionRelay relay_;
-  DeliveryPool pool_{[this] { idle_workers_.note_outcomes(*this); }};
+  DeliveryPool pool_{[this] { idle_workers_.wake_for_outcomes(*this); }};
   Duration batching_wait_{0};
   bool is_finishing_{false};
 };
@@ -116,9 +117,9 @@ SubscriptionRunner::SubscriptionRunner(std::unique_ptr<IEventRepository> store, 
                                        ITelemetry& telemetry, LogSink log)
     : impl_(std::make_unique<Impl>(nullptr, nullptr, to_runner_options(options), telemetry, log)) {
   std::function<void()> on_error = std::move(options.on_error);
-  impl_->adopt(std::make_unique<SubscriptionWorker>(std::move(store), std::move(options), impl_->idle_workers(),
-                                                    telemetry, std::move(log)),
-               std::move(on_error));
+  impl_->adopt_worker(std::make_unique<SubscriptionWorker>(std::move(store), std::move(options), impl_->idle_workers(),
+                                                           telemetry, std::move(log)),
+                      std::move(on_error));
 }
 
 SubscriptionRunner::~SubscriptionRunner() {

@@ -37,7 +37,7 @@ void require_address(const StorePlan& plan, const std::string& what, const std::
   detail::require_address(what, fixed, [&](const Event& event) { plan.connectors.check_address(url, event); });
 }
 
-void require_route_addresses(const StorePlan& plan, const FixedFields& fixed) {
+void require_route_url_fields(const StorePlan& plan, const FixedFields& fixed) {
   const std::vector<RouteOptions>& routes = plan.served.routes;
   for (auto route = routes.begin(); route != routes.end(); ++route) {
     const std::optional<RoutePattern> taken = with_fixed_fields(route->pattern, fixed);
@@ -61,13 +61,13 @@ void detail::require_address(const std::string& destination, const FixedFields& 
   }
 }
 
-void require_addresses(const StorePlan& plan, const FixedFields& of_store) {
+void require_url_fields_present(const StorePlan& plan, const FixedFields& of_store) {
   if (!plan.connectors.check_address) return;
-  require_route_addresses(plan, of_store);
+  require_route_url_fields(plan, of_store);
   for (const auto& [subscription, start] : plan.served.subscriptions)
     require_address(plan, "subscription '" + subscription.name + "'", subscription.to, of_store);
   for (const Source& source : plan.served.sources)
-    if (const auto* mapped = source.target<MappedSource>()) require_route_addresses(plan, mapped->fixed_fields);
+    if (const auto* mapped = source.target<MappedSource>()) require_route_url_fields(plan, mapped->fixed_fields);
 }
 
 }  // namespace waybill

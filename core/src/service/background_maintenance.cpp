@@ -64,19 +64,20 @@ BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, 
                                              std::vector<std::string> named, std::shared_ptr<SideConnection> connection)
     : store_(std::move(store)),
       log_(std::move(log)),
-      own_(options),
-      named_(std::move(named)),
-      spares_flash_(traits.spares_flash),
+      process_options_(options),
+      explicit_option_names_(std::move(named)),
+      avoids_idle_writes_(traits.spares_flash),
       options_{retention_under(rules), unique_owner()},
       draining_(draining),
       connection_(std::move(connection)) {
-  options_.every = own_.every.value_or(maintenance_interval(options_.retention, spares_flash_));
+  options_.every = process_options_.every.value_or(maintenance_interval(options_.retention, avoids_idle_writes_));
   options_.retention_by_rules = [this](const StoreRules& now) { return retention_under(now); };
   check_retention(options_.retention, store_);
-  if (options_.every == Duration{0} || (own_.only_for_retention && !removes_events(options_.retention))) stop();
+  if (options_.every == Duration{0} || (process_options_.only_for_retention && !removes_events(options_.retention)))
+    stop();
   if (draining || stop_.is_stopped()) return;
   // If maintenance was not requested, the first pass waits a little, so that the backlog is delivered first.
-  passes_.start(
+  periodic_pass_task_.start(
       [this](bool /*woken*/) {
         pass();
         return options_.every;
@@ -84,12 +85,14 @@ BackgroundMaintenance::BackgroundMaintenance(const MaintenanceOptions& options, 
       is_asked_for() ? Duration{0} : options_.every / 10);
 }
 
-bool BackgroundMaintenance::is_asked_for() const { return removes_events(options_.retention) || own_.every; }
+bool BackgroundMaintenance::is_asked_for() const {
+  return removes_events(options_.retention) || process_options_.every;
+}
 
 // Throws ConfigError if a new rule contradicts one of the process's own ages. The process would not have started with
 // that combination, so it removes nothing now.
 Retention BackgroundMaintenance::retention_under(const StoreRules& rules) const {
-  const Retention retention = retention_by(rules, own_.retention, named_, {});
+  const Retention retention = retention_by(rules, process_options_.retention, explicit_option_names_, {});
   require_consistent(retention);
   return retention;
 }
@@ -103,9 +106,9 @@ void BackgroundMaintenance::follow_rules() try {
   if (janitor_) janitor_->resign();
   janitor_.reset();
   options_.retention = now;
-  options_.every = own_.every.value_or(maintenance_interval(now, spares_flash_));
+  options_.every = process_options_.every.value_or(maintenance_interval(now, avoids_idle_writes_));
 } catch (const ConfigError& contradiction) {
-  admin::note_failed_pass(connection_->get(), options_.retention, contradiction.what());
+  admin::record_maintenance_failure(connection_->get(), options_.retention, contradiction.what());
   throw;
 }
 
@@ -115,14 +118,14 @@ void BackgroundMaintenance::drained() {
 
 void BackgroundMaintenance::end() noexcept {
   stop();
-  passes_.end();
+  periodic_pass_task_.end();
   try {
-    if (janitor_ && complaint_.empty()) {
+    if (janitor_ && last_error_message_.empty()) {
       const std::lock_guard turn(*connection_);
       janitor_->resign();
     }
   } catch (const std::exception&) {
-    complaint_.clear();  // Its turn then ends by itself.
+    last_error_message_.clear();  // Its turn then ends by itself.
   }
   janitor_.reset();
   connection_.reset();
@@ -160,10 +163,10 @@ void BackgroundMaintenance::pass() noexcept {
 // Logs an error unless it is the same as last time. It is a warning only if maintenance was requested, since a database
 // user may have only the privileges for delivery.
 void BackgroundMaintenance::complain(const std::string& complaint) {
-  if (!complaint.empty() && complaint != complaint_)
+  if (!complaint.empty() && complaint != last_error_message_)
     log_(is_asked_for() ? LogLevel::warning : LogLevel::info,
          "maintenance: " + complaint + "; it is tried again every " + format_duration(options_.every));
-  complaint_ = complaint;
+  last_error_message_ = complaint;
 }
 
 }  // namespace waybill

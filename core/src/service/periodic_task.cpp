@@ -51,17 +51,17 @@ void PeriodicTask::run(const Task& task, Duration wait) {
 }
 
 void ThrottledTask::want_in(Duration time) {
-  wanted_ = true;
+  is_requested_ = true;
   pacer_.pause_for(time);
 }
 
 void ThrottledTask::run_if_due(const std::function<void()>& work) {
-  if (!wanted_ || !pacer_.is_due()) return;
+  if (!is_requested_ || !pacer_.is_due()) return;
   const Duration begun = steady_time();
   pacer_.pause_for(std::max<Duration>(pacer_.pacing().shortest, std::chrono::seconds{2}));  // The work may throw.
   work();
-  wanted_ = false;
-  pacer_.pause_for(pacer_.pacing().pause_after(cost_.add(steady_time() - begun)));
+  is_requested_ = false;
+  pacer_.pause_for(pacer_.pacing().pause_after(typical_run_time_.add(steady_time() - begun)));
 }
 
 }  // namespace waybill

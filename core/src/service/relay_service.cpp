@@ -85,16 +85,17 @@ class RelayService::Impl {
   [[nodiscard]] const StoreSupervisor& supervisor(std::size_t store) const { return *supervisors_.at(store); }
 
   [[nodiscard]] bool hangs() const {
-    return has_run_begun_ &&
-           any_state([](const State& state) { return state.phase != Phase::ended || state.report.summary.stuck; });
+    return has_run_begun_ && any_store_state_matches([](const State& state) {
+             return state.phase != Phase::ended || state.report.summary.stuck;
+           });
   }
 
   void check(const Store& stand_in) const {
     for_each_plan([this](const StorePlan& plan) {
       for (const RouteOptions& route : plan.served.routes)
         if (connectors_.check_url) connectors_.check_url(route.url);
-      for (const auto& [subscription, start] : plan.served.subscriptions) check_configured(subscription);
-      require_addresses(plan, plan.served.fixed_fields);
+      for (const auto& [subscription, start] : plan.served.subscriptions) check_configured_subscription(subscription);
+      require_url_fields_present(plan, plan.served.fixed_fields);
     });
     open_shared_transports(plans_);
     for_each_plan([&](const StorePlan& plan) {
@@ -108,7 +109,7 @@ class RelayService::Impl {
  private:
   using Phase = StoreSupervisor::Phase;
   using State = StoreSupervisor::State;
-  using Moment = std::chrono::steady_clock::time_point;
+  using SteadyTimePoint = std::chrono::steady_clock::time_point;
   static constexpr std::chrono::seconds kSettleAndCloseTime{5};
 
   /// What a run in the background has returned or thrown.
@@ -135,7 +136,7 @@ class RelayService::Impl {
 
   [[nodiscard]] bool has_one_unnamed_store() const { return plans_.front().served.name.empty(); }
 
-  [[nodiscard]] bool any_state(const std::function<bool(const State&)>& is_it) const {
+  [[nodiscard]] bool any_store_state_matches(const std::function<bool(const State&)>& is_it) const {
     return std::any_of(supervisors_.begin(), supervisors_.end(), [&](const auto& one) { return is_it(one->state()); });
   }
 
@@ -152,8 +153,8 @@ class RelayService::Impl {
       return (state.error && !has_drained_sources) || !state.report.summary.finished.empty();
     };
     std::unique_lock lock(mutex_);
-    while (any_state(is_awaited)) {
-      if (!stop_deadline_ && any_state(ends_all))
+    while (any_store_state_matches(is_awaited)) {
+      if (!stop_deadline_ && any_store_state_matches(ends_all))
         stop_all(false);
       else if (!stop_deadline_)
         changed_.wait(lock);
@@ -168,7 +169,7 @@ class RelayService::Impl {
       stop_deadline_ = std::chrono::steady_clock::now() + options_.shutdown_deadline + kSettleAndCloseTime;
     for (const auto& supervisor : supervisors_) supervisor->stop(now);
     for (const StorePlan& plan : plans_)
-      for (const auto& destination : plan.destinations) destination->end_turns();
+      for (const auto& destination : plan.destinations) destination->stop_granting_permits();
     changed_.notify_all();
   }
 
@@ -204,12 +205,12 @@ class RelayService::Impl {
       try {
         call(plan);
       } catch (const ConfigError& error) {
-        std::rethrow_exception(detail::prefixed(plan.prefix(), error));
+        std::rethrow_exception(detail::with_message_prefix(plan.prefix(), error));
       }
     }
   }
 
-  void check_configured(const Subscription& subscription) const {
+  void check_configured_subscription(const Subscription& subscription) const {
     if constexpr (kWithSubscriptions) {
       try {
         Subscription own = subscription;
@@ -228,7 +229,7 @@ class RelayService::Impl {
   bool has_run_begun_{false};
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::optional<Moment> stop_deadline_;  ///< The deadline is set by the first stop.
+  std::optional<SteadyTimePoint> stop_deadline_;  ///< The deadline is set by the first stop.
   std::optional<RunResult> run_result_;
   std::vector<std::unique_ptr<StoreSupervisor>> supervisors_;
   std::vector<std::thread> threads_;

@@ -13,26 +13,26 @@ namespace waybill {
 class SharedRouteTracker::ClaimObserver final : public ForwardingRepository {
  public:
   ClaimObserver(std::unique_ptr<IEventRepository> store, SharedRouteTracker& share)
-      : ForwardingRepository(std::move(store)), share_(share) {}
+      : ForwardingRepository(std::move(store)), tracker_(share) {}
 
   ClaimResult claim(const ClaimRequest& request) override {
     ClaimResult result = inner_->claim(request);
-    share_.note_claim(request, result);
+    tracker_.note_claim(request, result);
     return result;
   }
   std::vector<SettleStatus> settle(std::span<const Settlement> settlements) override {
-    share_.note_settlement();
+    tracker_.note_settlement();
     return inner_->settle(settlements);
   }
   ExchangeResult exchange(std::span<const Settlement> settlements, const ClaimRequest& request) override {
     ExchangeResult result = inner_->exchange(settlements, request);
-    share_.note_settlement();
-    share_.note_claim(request, result.claimed);
+    tracker_.note_settlement();
+    tracker_.note_claim(request, result.claimed);
     return result;
   }
 
  private:
-  SharedRouteTracker& share_;
+  SharedRouteTracker& tracker_;
 };
 
 SharedRouteTracker::SharedRouteTracker(const StorePlan& plan) : plan_(plan) {
@@ -40,14 +40,14 @@ SharedRouteTracker::SharedRouteTracker(const StorePlan& plan) : plan_(plan) {
     if (plan.destinations[at]->is_shared()) shared_routes_.push_back({at});
 }
 
-std::unique_ptr<IEventRepository> SharedRouteTracker::watch(std::unique_ptr<IEventRepository> store) {
+std::unique_ptr<IEventRepository> SharedRouteTracker::wrap_connection(std::unique_ptr<IEventRepository> store) {
   return std::make_unique<ClaimObserver>(std::move(store), *this);
 }
 
 bool SharedRouteTracker::may_have_more() const {
   const std::lock_guard lock(mutex_);
   for (const SharedRoute& route : shared_routes_) {
-    const Gate& gate = *plan_.gates[route.place];
+    const Gate& gate = *plan_.gates[route.route_index];
     if (!route.empty && !gate.is_down() && !gate.is_paused()) return true;
   }
   return false;
@@ -57,9 +57,9 @@ bool SharedRouteTracker::has_availability_changed() {
   const std::lock_guard lock(mutex_);
   bool changed = false;
   for (SharedRoute& route : shared_routes_) {
-    const DestinationState state = plan_.gates[route.place]->state();
-    const bool down = state.down_since || state.endpoints_paused > 0;
-    if (std::exchange(route.down, down) != down) changed = true;
+    const DestinationState state = plan_.gates[route.route_index]->state();
+    const bool is_destination_down = state.down_since || state.endpoints_paused > 0;
+    if (std::exchange(route.is_destination_down, is_destination_down) != is_destination_down) changed = true;
   }
   return changed;
 }
@@ -72,7 +72,7 @@ void SharedRouteTracker::note_settlement() {
 void SharedRouteTracker::note_claim(const ClaimRequest& request, const ClaimResult& result) {
   const std::lock_guard lock(mutex_);
   for (SharedRoute& route : shared_routes_)
-    if (request.routes.at(route.place).take) route.empty = result.events.empty() && !result.more;
+    if (request.routes.at(route.route_index).take) route.empty = result.events.empty() && !result.more;
 }
 
 }  // namespace waybill

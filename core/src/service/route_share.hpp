@@ -22,7 +22,7 @@ class SharedRouteTracker {
   explicit SharedRouteTracker(const StorePlan& plan);
 
   /// Wraps a worker's connection, so that this object sees its claims and settlements.
-  [[nodiscard]] std::unique_ptr<IEventRepository> watch(std::unique_ptr<IEventRepository> store);
+  [[nodiscard]] std::unique_ptr<IEventRepository> wrap_connection(std::unique_ptr<IEventRepository> store);
   /// Returns whether a drain must go on: a shared route is up and not paused, and no claim has found it empty since the
   /// last settlement. The runner itself stops when it finds the gate closed, even if another store's worker only held
   /// it for a moment.
@@ -38,9 +38,9 @@ class SharedRouteTracker {
 
   const StorePlan& plan_;
   struct SharedRoute {
-    std::size_t place{0};  ///< The route's position in the plan.
+    std::size_t route_index{0};  ///< The route's position in the plan.
     bool empty{false};
-    bool down{false};
+    bool is_destination_down{false};
   };
   mutable std::mutex mutex_;
   std::vector<SharedRoute> shared_routes_;  ///< There is one for each route that is shared.

@@ -15,26 +15,26 @@ namespace waybill {
 /// A decorator of one store's sender that lets it begin a delivery only if one of the slots that all stores share is
 /// free. Senders that were refused a slot are served in the order of their arrival, so that a store with a backlog
 /// can't starve a quiet one.
-class SharedDestination::SlotSharer final : public ForwardingSender {
+class SharedDestination::SlotLimitedSender final : public ForwardingSender {
  public:
-  SlotSharer(SharedDestination& destination, ISender& own)
-      : ForwardingSender(own), shared_(destination), own_slots_(own.slots()) {}
-  ~SlotSharer() override {
-    const std::lock_guard lock(shared_.mutex_);
+  SlotLimitedSender(SharedDestination& destination, ISender& own)
+      : ForwardingSender(own), shared_destination_(destination), own_slots_(own.slots()) {}
+  ~SlotLimitedSender() override {
+    const std::lock_guard lock(shared_destination_.mutex_);
     leave_queue();
     free_slots(own_slots_taken_);
   }
-  SlotSharer(const SlotSharer&) = delete;
-  SlotSharer& operator=(const SlotSharer&) = delete;
+  SlotLimitedSender(const SlotLimitedSender&) = delete;
+  SlotLimitedSender& operator=(const SlotLimitedSender&) = delete;
 
   // A sender stays in the queue only during this call: if no further call came, it would block the others. It keeps its
   // ticket, and so gets its place back in the next call.
   void advance(IWindow& window, Duration wait) override {
-    has_ended_one_ = false;
+    has_ended_delivery_ = false;
     ForwardingSender::advance(window, wait);
-    std::unique_lock lock(shared_.mutex_);
-    if (!shared_.slot_queue_.contains(ticket_)) return;
-    if (own_slots_taken_ == 0 && !has_ended_one_)
+    std::unique_lock lock(shared_destination_.mutex_);
+    if (!shared_destination_.slot_queue_.contains(ticket_)) return;
+    if (own_slots_taken_ == 0 && !has_ended_delivery_)
       wake_signal_.wait_for(lock, std::min<Duration>(wait, kInterruptLook),
                             [this] { return woken_ || may_take_slot(); });
     woken_ = false;
@@ -50,14 +50,14 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
 
   void wake() noexcept override {
     ForwardingSender::wake();
-    const std::lock_guard lock(shared_.mutex_);
+    const std::lock_guard lock(shared_destination_.mutex_);
     woken_ = true;
     wake_signal_.notify_one();
   }
 
   void abandon() noexcept override {
     ForwardingSender::abandon();
-    const std::lock_guard lock(shared_.mutex_);
+    const std::lock_guard lock(shared_destination_.mutex_);
     leave_queue();
     free_slots(own_slots_taken_);
   }
@@ -67,7 +67,7 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
     if (!take_slot()) return nullptr;
     BegunEvent* next = ForwardingSender::begin_next();
     if (next != nullptr) return next;
-    const std::lock_guard lock(shared_.mutex_);
+    const std::lock_guard lock(shared_destination_.mutex_);
     leave_queue();
     ticket_ = 0;
     free_slots(1);
@@ -83,74 +83,76 @@ class SharedDestination::SlotSharer final : public ForwardingSender {
 
   void end(BegunEvent& delivery, Outcome outcome) override {
     ForwardingSender::end(delivery, std::move(outcome));
-    has_ended_one_ = true;
-    const std::lock_guard lock(shared_.mutex_);
+    has_ended_delivery_ = true;
+    const std::lock_guard lock(shared_destination_.mutex_);
     free_slots(1);
   }
 
   void put_back(BegunEvent& delivery) override {
     ForwardingSender::put_back(delivery);
-    const std::lock_guard lock(shared_.mutex_);
+    const std::lock_guard lock(shared_destination_.mutex_);
     free_slots(1);
   }
 
   /// Takes a slot, or joins the queue and returns false. The first in the queue keeps its place while slots are free
   /// and it has room, so that a broker gets many events at once.
   bool take_slot() {
-    const std::lock_guard lock(shared_.mutex_);
+    const std::lock_guard lock(shared_destination_.mutex_);
     if (!may_take_slot()) {
-      if (ticket_ == 0) ticket_ = ++shared_.last_ticket_;
-      shared_.slot_queue_.emplace(ticket_, this);
+      if (ticket_ == 0) ticket_ = ++shared_destination_.last_ticket_;
+      shared_destination_.slot_queue_.emplace(ticket_, this);
       return false;
     }
-    ++shared_.slots_taken_;
+    ++shared_destination_.slots_taken_;
     if (++own_slots_taken_ >= own_slots_ || !has_free_slot()) leave_queue();
-    if (!shared_.slot_queue_.contains(ticket_)) ticket_ = 0;
+    if (!shared_destination_.slot_queue_.contains(ticket_)) ticket_ = 0;
     return true;
   }
 
   // The caller of the following methods must hold the destination's mutex.
 
-  [[nodiscard]] bool has_free_slot() const { return shared_.slots_taken_ < shared_.worker_count_ * own_slots_; }
+  [[nodiscard]] bool has_free_slot() const {
+    return shared_destination_.slots_taken_ < shared_destination_.worker_count_ * own_slots_;
+  }
 
   [[nodiscard]] bool may_take_slot() const {
-    const auto& queue = shared_.slot_queue_;
+    const auto& queue = shared_destination_.slot_queue_;
     return has_free_slot() && (queue.empty() || (ticket_ != 0 && ticket_ <= queue.begin()->first));
   }
 
   void leave_queue() {
-    if (shared_.slot_queue_.erase(ticket_) != 0) wake_next_waiter();
+    if (shared_destination_.slot_queue_.erase(ticket_) != 0) wake_next_waiter();
   }
 
   void free_slots(std::size_t count) {
     const bool were_all_taken = !has_free_slot();
     own_slots_taken_ -= count;
-    shared_.slots_taken_ -= count;
+    shared_destination_.slots_taken_ -= count;
     if (were_all_taken) wake_next_waiter();
   }
 
   void wake_next_waiter() const {
-    if (shared_.slot_queue_.empty() || !has_free_slot()) return;
-    SlotSharer& next = *shared_.slot_queue_.begin()->second;
+    if (shared_destination_.slot_queue_.empty() || !has_free_slot()) return;
+    SlotLimitedSender& next = *shared_destination_.slot_queue_.begin()->second;
     if (&next == this) return;
     next.ForwardingSender::wake();
     next.wake_signal_.notify_one();
   }
 
-  SharedDestination& shared_;
+  SharedDestination& shared_destination_;
   const std::size_t own_slots_;
   std::size_t own_slots_taken_{0};
   std::uint64_t ticket_{0};  ///< 0: it has not been refused a slot since it last got one.
-  bool has_ended_one_{false};
+  bool has_ended_delivery_{false};
   bool woken_{false};
   std::condition_variable wake_signal_;
 };
 
 // The transport of a worker whose destination is shared. It waits for a turn, and then delivers with its own transport
 // or with one from the pool.
-class SharedDestination::TurnTakingTransport final : public ITransport {
+class SharedDestination::PermitLimitedTransport final : public ITransport {
  public:
-  TurnTakingTransport(SharedDestination& destination, std::unique_ptr<ITransport> own)
+  PermitLimitedTransport(SharedDestination& destination, std::unique_ptr<ITransport> own)
       : destination_(destination), own_transport_(std::move(own)) {}
 
   // The wait for a turn does not count against the budget, or contention would make deliveries time out and use up
@@ -158,16 +160,16 @@ class SharedDestination::TurnTakingTransport final : public ITransport {
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     const bool was_down = destination_.gate_->is_down();
     PooledTransport lent;
-    if (!destination_.take_turn(ticket_, lent)) return untried(events);
+    if (!destination_.acquire_permit(ticket_, lent)) return not_attempted_outcomes(events);
     try {
       // If the destination went down during the wait, there is no need for every waiting worker to find that out.
       const bool went_down = !was_down && destination_.gate_->is_down();
-      std::vector<Outcome> outcomes =
-          went_down ? untried(events) : (own_transport_ ? own_transport_ : lent)->deliver(events, budget);
-      destination_.give_back(std::move(lent));
+      std::vector<Outcome> outcomes = went_down ? not_attempted_outcomes(events)
+                                                : (own_transport_ ? own_transport_ : lent)->deliver(events, budget);
+      destination_.release_permit(std::move(lent));
       return outcomes;
     } catch (...) {
-      destination_.give_back(std::move(lent));
+      destination_.release_permit(std::move(lent));
       throw;
     }
   }
@@ -176,20 +178,20 @@ class SharedDestination::TurnTakingTransport final : public ITransport {
   }
   [[nodiscard]] ISender* window_sender() override {
     ISender* own = own_transport_ ? own_transport_->window_sender() : nullptr;
-    if (own == nullptr || traits_of_scheme(destination_.route_.url).limits_own_calls) return own;
-    if (!sharer_) sharer_ = std::make_unique<SlotSharer>(destination_, *own);
-    return sharer_.get();
+    if (own == nullptr || traits_of_scheme(destination_.route_.url).limits_own_concurrency) return own;
+    if (!slot_limited_sender_) slot_limited_sender_ = std::make_unique<SlotLimitedSender>(destination_, *own);
+    return slot_limited_sender_.get();
   }
 
  private:
-  static std::vector<Outcome> untried(std::span<const Event> events) {
+  static std::vector<Outcome> not_attempted_outcomes(std::span<const Event> events) {
     std::vector<Outcome> outcomes(events.size(), Outcome::not_attempted("waits for its turn among the stores"));
     return outcomes;
   }
 
   SharedDestination& destination_;
   std::unique_ptr<ITransport> own_transport_;
-  std::unique_ptr<SlotSharer> sharer_;
+  std::unique_ptr<SlotLimitedSender> slot_limited_sender_;
   std::uint64_t ticket_{0};
 };
 
@@ -200,7 +202,7 @@ SharedDestination::SharedDestination(const RouteOptions& route, unsigned workers
       is_pooled_(traits_of_scheme(route.url).is_shared_by_stores),
       gate_(route.policy.make_gate()) {}
 
-bool SharedDestination::serves(const RouteOptions& route) const {
+bool SharedDestination::matches_route(const RouteOptions& route) const {
   const BreakerOptions theirs = route.policy.breaker_options();
   const BreakerOptions ours = route_.policy.breaker_options();
   return route.pattern == route_.pattern && route.url == route_.url && route.policy.rate == route_.policy.rate &&
@@ -215,20 +217,20 @@ void SharedDestination::add_store() {
                       "each store a [[store.route]] with an address of its own, or use zmq+ack");
 }
 
-void SharedDestination::fill_pool(const Open& open) {
+void SharedDestination::fill_pool(const TransportFactory& open) {
   const std::lock_guard lock(mutex_);
   while (is_shared() && free_transports_.size() < worker_count_)
     free_transports_.push_back(is_pooled_ ? open() : nullptr);
 }
 
-std::unique_ptr<ITransport> SharedDestination::connect(const Open& open_own) {
+std::unique_ptr<ITransport> SharedDestination::connect(const TransportFactory& open_own) {
   if (!is_shared()) return open_own();
-  return std::make_unique<TurnTakingTransport>(*this, is_pooled_ ? nullptr : open_own());
+  return std::make_unique<PermitLimitedTransport>(*this, is_pooled_ ? nullptr : open_own());
 }
 
-void SharedDestination::end_turns() {
+void SharedDestination::stop_granting_permits() {
   const std::lock_guard lock(mutex_);
-  ended_ = true;
+  is_stopped_ = true;
   changed_.notify_all();
 }
 
@@ -238,12 +240,12 @@ void SharedDestination::close_pool() {
 }
 
 // Turns go by the order of arrival, so that a store with a backlog can't keep a quiet one out.
-bool SharedDestination::take_turn(std::uint64_t& ticket, PooledTransport& lent) {
+bool SharedDestination::acquire_permit(std::uint64_t& ticket, PooledTransport& lent) {
   std::unique_lock lock(mutex_);
   if (ticket == 0) ticket = ++last_ticket_;
   waiting_tickets_.insert(std::lower_bound(waiting_tickets_.begin(), waiting_tickets_.end(), ticket), ticket);
   const auto is_next = [&] { return !free_transports_.empty() && waiting_tickets_.front() == ticket; };
-  const bool has_turn = changed_.wait_for(lock, max_wait_, [&] { return ended_ || is_next(); }) && !ended_;
+  const bool has_turn = changed_.wait_for(lock, max_wait_, [&] { return is_stopped_ || is_next(); }) && !is_stopped_;
   waiting_tickets_.erase(std::lower_bound(waiting_tickets_.begin(), waiting_tickets_.end(), ticket));
   if (has_turn) {
     ticket = 0;
@@ -254,7 +256,7 @@ bool SharedDestination::take_turn(std::uint64_t& ticket, PooledTransport& lent) 
   return has_turn;
 }
 
-void SharedDestination::give_back(PooledTransport lent) {
+void SharedDestination::release_permit(PooledTransport lent) {
   const std::lock_guard lock(mutex_);
   free_transports_.push_back(std::move(lent));
   changed_.notify_all();

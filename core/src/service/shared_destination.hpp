@@ -28,37 +28,37 @@ namespace waybill {
 /// would be taken for one.
 class SharedDestination {
  public:
-  using Open = std::function<std::unique_ptr<ITransport>()>;
+  using TransportFactory = std::function<std::unique_ptr<ITransport>()>;
 
   /// A delivery waits for its turn for `max_wait` at most; then its events go back to the store, untried.
   SharedDestination(const RouteOptions& route, unsigned workers, Duration max_wait);
 
   /// Returns whether that route has the same pattern, URL and limits as this one.
-  [[nodiscard]] bool serves(const RouteOptions& route) const;
+  [[nodiscard]] bool matches_route(const RouteOptions& route) const;
   /// Registers one more store that delivers here. Throws ConfigError if the destination can't be shared.
   void add_store();
   [[nodiscard]] bool is_shared() const noexcept { return store_count_ > 1; }
   [[nodiscard]] const std::shared_ptr<Gate>& gate() const noexcept { return gate_; }
 
   /// Must precede any connect(). Does nothing when there is no pool to fill. Throws what `open` throws.
-  void fill_pool(const Open& open);
+  void fill_pool(const TransportFactory& open);
   /// Returns the transport for one worker. If only one store delivers here, that is simply the result of `open_own`.
   /// Otherwise it is a wrapper that waits for its turn.
-  [[nodiscard]] std::unique_ptr<ITransport> connect(const Open& open_own);
+  [[nodiscard]] std::unique_ptr<ITransport> connect(const TransportFactory& open_own);
   /// Stops giving out turns, so that a shutdown waits only for the deliveries in flight.
-  void end_turns();
+  void stop_granting_permits();
   /// Closes the transports that are not lent, which may have something left to send.
   void close_pool();
 
  private:
-  class TurnTakingTransport;
-  class SlotSharer;
+  class PermitLimitedTransport;
+  class SlotLimitedSender;
   using PooledTransport = std::unique_ptr<ITransport>;  ///< The pointer is empty when the worker brings its own.
 
   /// Waits for a turn, and returns false if none came in time. `ticket` is the worker's place in the queue, or 0 if it
   /// has none. A worker that times out keeps its ticket for the next call.
-  [[nodiscard]] bool take_turn(std::uint64_t& ticket, PooledTransport& lent);
-  void give_back(PooledTransport lent);
+  [[nodiscard]] bool acquire_permit(std::uint64_t& ticket, PooledTransport& lent);
+  void release_permit(PooledTransport lent);
   [[nodiscard]] std::string finished() const;
 
   const RouteOptions route_;
@@ -74,8 +74,8 @@ class SharedDestination {
   std::vector<std::uint64_t> waiting_tickets_;    ///< The tickets of the workers that wait, in ascending order.
   std::uint64_t last_ticket_{0};
   std::size_t slots_taken_{0};
-  std::map<std::uint64_t, SlotSharer*> slot_queue_;  ///< The senders that wait for a slot, by their tickets.
-  bool ended_{false};
+  std::map<std::uint64_t, SlotLimitedSender*> slot_queue_;  ///< The senders that wait for a slot, by their tickets.
+  bool is_stopped_{false};
 };
 
 }  // namespace waybill

@@ -15,8 +15,8 @@
 namespace waybill {
 namespace {
 
-constexpr Duration kLastingError = std::chrono::seconds{2};
-constexpr std::size_t kLongestNotedError = 500;
+constexpr Duration kPersistentErrorThreshold = std::chrono::seconds{2};
+constexpr std::size_t kMaxStoredErrorLength = 500;
 
 /// Returns `HTTP 503` or `refused`, without the details that differ from one probe to the next.
 std::string_view kind_of_error(std::string_view error) { return error.substr(0, error.find_first_of(":(")); }
@@ -25,7 +25,7 @@ std::vector<ListedSource> listed_sources(const std::vector<SourceStatus>& source
   std::vector<ListedSource> all;
   all.reserve(sources.size());
   for (const SourceStatus& source : sources)
-    all.push_back(listed(source, source.behind_for > Duration{0} ? store.now() : Timestamp{}));
+    all.push_back(to_listed_source(source, source.behind_for > Duration{0} ? store.now() : Timestamp{}));
   return all;
 }
 
@@ -37,18 +37,18 @@ bool has_retained_log_changed(const SourceStatus& one, const SourceStatus& other
 
 }  // namespace
 
-StatusWriter::StatusWriter(Parts parts) : parts_(parts) {
-  if (!parts_.drains) return;
+StatusWriter::StatusWriter(Dependencies parts) : dependencies_(parts) {
+  if (!dependencies_.is_drain) return;
   // Most drains end before anybody could ask for their status, so these tasks start late.
-  for (ThrottledTask* task : {&registration_task_, &backlog_count_task_, &history_task_, &holdup_search_task_})
+  for (ThrottledTask* task : {&registration_task_, &backlog_count_task_, &history_task_, &blocked_events_task_})
     task->want_in(std::chrono::seconds{2});
-  if (parts_.registration.must_be_listed()) registration_task_.want_in(Duration{0});
+  if (dependencies_.registration.must_be_listed()) registration_task_.want_in(Duration{0});
 }
 
 void StatusWriter::open(IEventRepository& store) noexcept {
-  if (ThrottledTask at_once{Duration{0}}; parts_.spares_flash)
+  if (ThrottledTask at_once{Duration{0}}; dependencies_.spares_flash)
     run_and_log_errors(at_once, [&] {
-      for (const SourceStatus& source : parts_.sources.status()) (void)forget_source(store, source.name);
+      for (const SourceStatus& source : dependencies_.sources.status()) (void)forget_source(store, source.name);
     });
   register_relay(store);
   write_route_states(store);
@@ -60,37 +60,39 @@ void StatusWriter::open(IEventRepository& store) noexcept {
 void StatusWriter::note_store_error(const std::string& error) {
   const Duration now = steady_time();
   store_failing_since_ = error.empty() ? std::nullopt : std::optional{store_failing_since_.value_or(now)};
-  const bool lasts = store_failing_since_ && now - *store_failing_since_ >= kLastingError;
-  if (lasts == lasting_error_.empty()) registration_task_.want_in(Duration{0});
-  lasting_error_ = lasts ? utf8::for_message(error, kLongestNotedError) : std::string{};
+  const bool lasts = store_failing_since_ && now - *store_failing_since_ >= kPersistentErrorThreshold;
+  if (lasts == persistent_store_error_.empty()) registration_task_.want_in(Duration{0});
+  persistent_store_error_ = lasts ? utf8::for_message(error, kMaxStoredErrorLength) : std::string{};
 }
 
 std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken) noexcept {
   if (woken)
     for (ThrottledTask* task : {&route_states_task_, &backlog_count_task_, &unroutable_check_task_, &other_relays_task_,
-                                &holdup_search_task_})
+                                &blocked_events_task_})
       task->want();
-  watch_sources(store);
+  check_source_statuses(store);
   register_relay(store);
-  watch_expiries();
+  check_expired_counts();
   write_route_states(store);
   warn_unroutable(store);
-  warn_of_holdups(store);
+  warn_of_blocked_events(store);
   write_history(store);
   // Check for conflicting relays. A relay that renews its entry reads the list anyway; any other reads it here, and
   // only after activity.
   run_and_log_errors(other_relays_task_, [&] {
-    if (!parts_.registration.must_renew() && !parts_.routes.empty()) (void)parts_.registration.others(store);
+    if (!dependencies_.registration.must_renew_entry() && !dependencies_.routes.empty())
+      (void)dependencies_.registration.others(store);
   });
   warn_of_conflicts();
   std::optional<Duration> wait =
-      sooner(sooner(route_states_task_.wait(), unroutable_check_task_.wait()), holdup_search_task_.wait());
-  wait = sooner(wait, expiries_task_.wait());
-  if (store_failing_since_) wait = sooner(wait, kLastingError / 2);  // Nothing announces the end of an error.
-  if (parts_.spares_flash) return wait;
+      sooner(sooner(route_states_task_.wait(), unroutable_check_task_.wait()), blocked_events_task_.wait());
+  wait = sooner(wait, expired_counts_task_.wait());
+  if (store_failing_since_)
+    wait = sooner(wait, kPersistentErrorThreshold / 2);  // Nothing announces the end of an error.
+  if (dependencies_.spares_flash) return wait;
   const std::optional<Duration> listing =
       sooner(sooner(registration_task_.wait(), other_relays_task_.wait()), source_status_task_.wait());
-  return parts_.routes.empty()
+  return dependencies_.routes.empty()
              ? listing
              : sooner(sooner(wait, listing), sooner(backlog_count_task_.wait(), history_task_.wait()));
 }
@@ -107,8 +109,8 @@ void StatusWriter::close(IEventRepository& store) noexcept {
   run_and_log_errors(registration_task_, [&] {
     // The sources are recorded before the relay leaves the list, so that no reader finds a source unread without
     // knowing since when.
-    if (!parts_.plan.served.sources.empty()) remember_sources(store, parts_.sources.status(), true);
-    parts_.registration.leave(store);
+    if (!dependencies_.plan.served.sources.empty()) record_known_sources(store, dependencies_.sources.status(), true);
+    dependencies_.registration.leave(store);
   });
 }
 
@@ -118,31 +120,33 @@ void StatusWriter::run_and_log_errors(ThrottledTask& task, const std::function<v
     task.run_if_due(work);
   } catch (const std::exception& error) {
     if (std::exchange(last_warning_, error.what()) != error.what())
-      parts_.plan.log(LogLevel::warning, (parts_.routes.empty() ? "showing this process in `waybill who`: "
-                                                                : "looking after the routes: ") +
-                                             last_warning_);
+      dependencies_.plan.log(
+          LogLevel::warning,
+          (dependencies_.routes.empty() ? "showing this process in `waybill who`: " : "looking after the routes: ") +
+              last_warning_);
   }
 }
 
 // Adds or renews the relay's entry in the store's list of relays.
 void StatusWriter::register_relay(IEventRepository& store) noexcept {
-  if (parts_.spares_flash && !parts_.registration.writes_once()) return;
+  if (dependencies_.spares_flash && !dependencies_.registration.is_write_once_relay()) return;
   run_and_log_errors(registration_task_, [&] {
-    written_sources_ = parts_.sources.status();
-    if (parts_.registration.sign(store, listed_sources(written_sources_, store), lasting_error_)) {
+    written_sources_ = dependencies_.sources.status();
+    if (dependencies_.registration.register_or_renew(store, listed_sources(written_sources_, store),
+                                                     persistent_store_error_)) {
       written_routes_.clear();  // Other relays keep only the routes of those that are listed.
       route_states_task_.want();
     }
-    if (!parts_.spares_flash && !written_sources_.empty()) remember_sources(store, written_sources_, false);
+    if (!dependencies_.spares_flash && !written_sources_.empty()) record_known_sources(store, written_sources_, false);
   });
-  if (parts_.registration.must_renew()) registration_task_.want();
+  if (dependencies_.registration.must_renew_entry()) registration_task_.want();
 }
 
 // Schedules a renewal of the relay's entry when a source's status has changed. An error is written at once. A lag waits
 // for the next regular renewal, except in a store in memory, where a write costs nothing.
-void StatusWriter::watch_sources(IEventRepository& store) noexcept {
+void StatusWriter::check_source_statuses(IEventRepository& store) noexcept {
   run_and_log_errors(source_status_task_, [&] {
-    const std::vector<SourceStatus> sources = parts_.sources.status();
+    const std::vector<SourceStatus> sources = dependencies_.sources.status();
     for (std::size_t at = 0; at < written_sources_.size(); ++at) {
       const bool is_behind = sources[at].behind_for > Duration{0};
       if (sources[at].trouble != written_sources_[at].trouble) registration_task_.want_in(Duration{0});
@@ -152,14 +156,14 @@ void StatusWriter::watch_sources(IEventRepository& store) noexcept {
       store.store_traits().is_in_memory ? registration_task_.want_in(Duration{0}) : registration_task_.want();
     }
   });
-  if (!parts_.plan.served.sources.empty()) source_status_task_.want();
+  if (!dependencies_.plan.served.sources.empty()) source_status_task_.want();
 }
 
 // A stale backlog expires in many batches, and each must not cost a write of its own.
-void StatusWriter::watch_expiries() noexcept {
-  if (parts_.sampler.expired() != written_expiries_) expiries_task_.want();
-  run_and_log_errors(expiries_task_, [&] {
-    if (parts_.sampler.expired() == written_expiries_) return;
+void StatusWriter::check_expired_counts() noexcept {
+  if (dependencies_.sampler.expired() != written_expired_counts_) expired_counts_task_.want();
+  run_and_log_errors(expired_counts_task_, [&] {
+    if (dependencies_.sampler.expired() == written_expired_counts_) return;
     written_routes_.clear();
     route_states_task_.want();
   });
@@ -167,20 +171,21 @@ void StatusWriter::watch_expiries() noexcept {
 
 void StatusWriter::write_route_states(IEventRepository& store) noexcept {
   run_and_log_errors(route_states_task_, [&] {
-    std::vector<RouteState> routes = parts_.routes;
+    std::vector<RouteState> routes = dependencies_.routes;
     bool changed = written_routes_.empty() || closing_;
-    std::map<std::string, std::uint64_t> expiries = parts_.sampler.expired();
+    std::map<std::string, std::uint64_t> expiries = dependencies_.sampler.expired();
     for (std::size_t at = 0; at < routes.size(); ++at) {
-      routes[at].destination = parts_.plan.gates[at]->state();
+      routes[at].destination = dependencies_.plan.gates[at]->state();
       if (const auto its = expiries.find(routes[at].pattern.to_string()); its != expiries.end())
-        routes[at].expired = its->second - written_expiries_[its->first];
+        routes[at].expired = its->second - written_expired_counts_[its->first];
       if (closing_) routes[at].longest_pause = Duration{0};
       changed = changed || is_worth_writing(routes[at], written_routes_[at].destination);
     }
     if (!changed || routes.empty()) return;
-    save_routes(store, routes, {parts_.registration.id(), [&] { return parts_.registration.others(store); }, closing_});
+    save_routes(store, routes,
+                {dependencies_.registration.id(), [&] { return dependencies_.registration.others(store); }, closing_});
     written_routes_ = std::move(routes);
-    written_expiries_ = std::move(expiries);
+    written_expired_counts_ = std::move(expiries);
   });
 }
 
@@ -189,8 +194,8 @@ void StatusWriter::write_route_states(IEventRepository& store) noexcept {
 bool StatusWriter::is_worth_writing(const RouteState& route, const DestinationState& noted) const {
   const DestinationState& state = route.destination;
   if (state == noted) return false;
-  if (!state.down_since && state.endpoints_paused == 0 && !parts_.spares_flash) return true;
-  const Timestamp asked = parts_.commands.last_try();
+  if (!state.down_since && state.endpoints_paused == 0 && !dependencies_.spares_flash) return true;
+  const Timestamp asked = dependencies_.commands.last_try();
   const bool is_answer = noted.last_error_time < asked && state.last_error_time >= asked;
   const bool has_new_retry_after = state.next_try != noted.next_try &&
                                    state.next_try > state.last_error_time.value_or(Timestamp{}) + route.longest_pause;
@@ -207,64 +212,65 @@ bool StatusWriter::is_worth_writing(const RouteState& route, const DestinationSt
 }
 
 void StatusWriter::write_history(IEventRepository& store) noexcept {
-  if (parts_.spares_flash || parts_.routes.empty()) return;
+  if (dependencies_.spares_flash || dependencies_.routes.empty()) return;
   const auto keep = [this](const RouteSamples& samples) {
     for (const auto& [pattern, sample] : samples) unwritten_samples_[pattern].add(sample);
     if (!samples.empty()) history_task_.want();
   };
-  keep(parts_.sampler.take());
+  keep(dependencies_.sampler.take());
   run_and_log_errors(backlog_count_task_, [&] {
-    const RouteFilter filter = filter_of(parts_.routes);
+    const RouteFilter filter = filter_of(dependencies_.routes);
     StoreCounts rows;
-    if (parts_.registration.writes_once()) rows.unwritten = count_unwritten(store).events;
+    if (dependencies_.registration.is_write_once_relay()) rows.unwritten = count_unwritten(store).events;
     rows.by_channel = filter.size() == 1 && accepts_all(filter)
                           ? std::vector<ChannelBacklog>{{{}, {}, store.backlog().depth()}}
                           : store.backlog_by_channel();
     const std::vector<std::uint64_t> counts = backlog_by_route(rows, filter);
     if (std::exchange(backlog_by_route_, counts) != counts || !unwritten_samples_.empty())
-      keep(backlog_samples(parts_.routes, counts));
+      keep(backlog_samples(dependencies_.routes, counts));
   });
   // Samples that fail are dropped: a part of them may have been written.
   run_and_log_errors(history_task_, [&] { add_to_history(store, store.now(), std::exchange(unwritten_samples_, {})); });
   // If all routes are paused or down, no worker claims, so nothing wakes this writer for new events. Count on a timer
   // then.
   const auto is_shut = [](const auto& gate) { return gate->is_paused() || gate->is_down(); };
-  if (std::all_of(parts_.plan.gates.begin(), parts_.plan.gates.end(), is_shut) && !backlog_count_task_.wait())
+  if (std::all_of(dependencies_.plan.gates.begin(), dependencies_.plan.gates.end(), is_shut) &&
+      !backlog_count_task_.wait())
     backlog_count_task_.want_in(kByMinute.step);
 }
 
 void StatusWriter::warn_unroutable(IEventRepository& store) noexcept {
   run_and_log_errors(unroutable_check_task_, [&] {
-    const RouteFilter routes = filter_of(parts_.routes);
-    if (!parts_.plan.options.warn_of_unroutable || accepts_all(routes)) return;
+    const RouteFilter routes = filter_of(dependencies_.routes);
+    if (!dependencies_.plan.options.warn_of_unroutable || accepts_all(routes)) return;
     const std::uint64_t count = count_unroutable(store, routes);
-    const bool is_logged = std::exchange(unroutable_logged_, count) == count;
+    const bool is_logged = std::exchange(logged_unroutable_count_, count) == count;
     if (count > 0 && !(closing_ && is_logged))
-      parts_.plan.log(LogLevel::warning, admin::problem_text_with_advice(admin::unroutable_problem(
-                                             count, store.backlog_by_channel(), routes, false)));
+      dependencies_.plan.log(LogLevel::warning, admin::problem_text_with_advice(admin::unroutable_problem(
+                                                    count, store.backlog_by_channel(), routes, false)));
   });
 }
 
 // Logs blocked events and stale leases. They need a search, because no delivery runs into them, whereas a destination
 // that is down or paused is logged when that happens.
-void StatusWriter::warn_of_holdups(IEventRepository& store) noexcept {
-  run_and_log_errors(holdup_search_task_, [&] {
-    if (parts_.routes.empty()) return;
+void StatusWriter::warn_of_blocked_events(IEventRepository& store) noexcept {
+  run_and_log_errors(blocked_events_task_, [&] {
+    if (dependencies_.routes.empty()) return;
     std::vector<std::string> lasting;
-    for (const Problem& one : admin::find_holdups(store, parts_.routes)) {
+    for (const Problem& one : admin::find_blockage_problems(store, dependencies_.routes)) {
       const std::string& key = lasting.emplace_back(std::string{to_string(one.kind)} + one.name + one.holder);
-      if (std::find(logged_holdup_keys_.begin(), logged_holdup_keys_.end(), key) == logged_holdup_keys_.end())
-        parts_.plan.log(LogLevel::warning, admin::problem_text_with_advice(one));
+      if (std::find(logged_problem_keys_.begin(), logged_problem_keys_.end(), key) == logged_problem_keys_.end())
+        dependencies_.plan.log(LogLevel::warning, admin::problem_text_with_advice(one));
     }
-    logged_holdup_keys_ = std::move(lasting);
+    logged_problem_keys_ = std::move(lasting);
   });
 }
 
 void StatusWriter::warn_of_conflicts() noexcept {
   ThrottledTask at_once{Duration{0}};
   run_and_log_errors(at_once, [&] {
-    for (const std::string& conflict : parts_.registration.new_conflicts())
-      parts_.plan.log(LogLevel::warning, conflict);
+    for (const std::string& conflict : dependencies_.registration.new_conflicts())
+      dependencies_.plan.log(LogLevel::warning, conflict);
   });
 }
 

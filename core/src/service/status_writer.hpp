@@ -25,17 +25,17 @@ namespace waybill {
 /// not stop deliveries.
 class StatusWriter {
  public:
-  struct Parts {
+  struct Dependencies {
     const StorePlan& plan;
     const std::vector<RouteState>& routes;
-    const CommandFollower& commands;
+    const OperatorCommandPoller& commands;
     RouteSampler& sampler;
     RelayRegistration& registration;
     const SourceThreads& sources;
     bool spares_flash{false};  ///< The service is then not listed, and keeps no history.
-    bool drains{false};
+    bool is_drain{false};
   };
-  explicit StatusWriter(Parts parts);
+  explicit StatusWriter(Dependencies parts);
 
   /// Must precede the first claim, because `stats` and `show` need the routes from the first event on.
   void open(IEventRepository& store) noexcept;
@@ -50,37 +50,37 @@ class StatusWriter {
  private:
   void run_and_log_errors(ThrottledTask& task, const std::function<void()>& work) noexcept;
   void register_relay(IEventRepository& store) noexcept;
-  void watch_sources(IEventRepository& store) noexcept;
-  void watch_expiries() noexcept;
+  void check_source_statuses(IEventRepository& store) noexcept;
+  void check_expired_counts() noexcept;
   void write_route_states(IEventRepository& store) noexcept;
   [[nodiscard]] bool is_worth_writing(const RouteState& route, const DestinationState& noted) const;
   void write_history(IEventRepository& store) noexcept;
   void warn_unroutable(IEventRepository& store) noexcept;
-  void warn_of_holdups(IEventRepository& store) noexcept;
+  void warn_of_blocked_events(IEventRepository& store) noexcept;
   void warn_of_conflicts() noexcept;
 
-  const Parts parts_;
+  const Dependencies dependencies_;
   bool closing_{false};
   std::vector<RouteState> written_routes_;  ///< The routes as last written; empty when they have to be written again.
   std::vector<std::uint64_t> backlog_by_route_;  ///< The last count of each route.
   std::vector<SourceStatus> written_sources_;    ///< The sources as last written.
   RouteSamples unwritten_samples_;
-  std::map<std::string, std::uint64_t> written_expiries_;  ///< RouteSampler::expired() as last written.
+  std::map<std::string, std::uint64_t> written_expired_counts_;  ///< RouteSampler::expired() as last written.
   std::string last_warning_;
   /// The steady time since which every update has found an error of the store.
   std::optional<Duration> store_failing_since_;
-  std::string lasting_error_;
-  std::uint64_t unroutable_logged_{0};
+  std::string persistent_store_error_;
+  std::uint64_t logged_unroutable_count_{0};
   /// The keys of the problems that were logged and still last, so that each is logged once.
-  std::vector<std::string> logged_holdup_keys_;
-  ThrottledTask registration_task_{RelayRegistration::kRenewEvery};
+  std::vector<std::string> logged_problem_keys_;
+  ThrottledTask registration_task_{RelayRegistration::kEntryRenewalInterval};
   ThrottledTask source_status_task_{std::chrono::seconds{2}};
   ThrottledTask route_states_task_{Duration{0}};
-  ThrottledTask expiries_task_{std::chrono::seconds{5}};
+  ThrottledTask expired_counts_task_{std::chrono::seconds{5}};
   ThrottledTask other_relays_task_{std::chrono::seconds{2}};
   ThrottledTask backlog_count_task_{Pacing{100, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask history_task_{std::chrono::seconds{15}};
-  ThrottledTask holdup_search_task_{Pacing{200, std::chrono::seconds{5}, std::chrono::minutes{10}}};
+  ThrottledTask blocked_events_task_{Pacing{200, std::chrono::seconds{5}, std::chrono::minutes{10}}};
   ThrottledTask unroutable_check_task_{Pacing{100, std::chrono::minutes{1}, std::chrono::hours{1}}};
 };
 

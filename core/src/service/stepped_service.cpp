@@ -52,11 +52,11 @@ class SteppedService::Impl {
           return std::make_unique<BorrowedTransport>(destination,
                                                      plan_with_rules_->plan().leaves_unhandled_types_to_others());
         }} {
-    follow_rules();
+    apply_changed_rules();
   }
 
   StepResult step() {
-    follow_rules();
+    apply_changed_rules();
     remove_old_events();
     (void)outages_.look(*store_, store_->now().time_since_epoch());
     return relay_->step();
@@ -67,7 +67,7 @@ class SteppedService::Impl {
   }
 
  private:
-  void follow_rules() {
+  void apply_changed_rules() {
     std::optional<std::string> note = store_->note(notes::kRules);
     if (relay_ && note == stored_rules_text_) return;
     finish();

@@ -18,7 +18,7 @@
 namespace waybill {
 namespace {
 
-const char* outcome_word(Outcome::Kind kind) {
+const char* outcome_text_for_log(Outcome::Kind kind) {
   switch (kind) {
     case Outcome::Kind::delivered:
       return "delivered";
@@ -58,13 +58,13 @@ class LoggedTransport final : public ITransport {
     Sender(ISender& inner, const LoggedTransport& transport) : ForwardingSender(inner), transport_(transport) {}
 
    private:
-    BegunEvent* begin_next() override { return logged(ForwardingSender::begin_next()); }
-    BegunEvent* begin_follower(BegunEvent& last) override { return logged(ForwardingSender::begin_follower(last)); }
+    BegunEvent* begin_next() override { return log_start(ForwardingSender::begin_next()); }
+    BegunEvent* begin_follower(BegunEvent& last) override { return log_start(ForwardingSender::begin_follower(last)); }
     void end(BegunEvent& delivery, Outcome outcome) override {
       transport_.log(*delivery.event, outcome);
       ForwardingSender::end(delivery, std::move(outcome));
     }
-    BegunEvent* logged(BegunEvent* begun) const {
+    BegunEvent* log_start(BegunEvent* begun) const {
       if (begun != nullptr)
         transport_.debug_log_(transport_.route_ + " is given " + shown_number(begun->event->event_no));
       return begun;
@@ -76,7 +76,7 @@ class LoggedTransport final : public ITransport {
   void log(const Event& event, const Outcome& outcome) const {
     debug_log_(route_ + " " + shown_number(event.event_no) + " (" + event.event_type + ", " +
                counted(event.event_payload.size(), "byte") + ", attempt " +
-               std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_word(outcome.kind) +
+               std::to_string(std::int64_t{event.retry_count} + 1) + "): " + outcome_text_for_log(outcome.kind) +
                (outcome.reason.empty() || outcome.kind == Outcome::Kind::delivered ? "" : ": " + outcome.reason));
   }
 
@@ -86,8 +86,8 @@ class LoggedTransport final : public ITransport {
   std::unique_ptr<Sender> sender_;
 };
 
-std::string advice_for(const std::string& url, const std::string& general) {
-  const std::string option{traits_of_scheme(url).retries_rejected_with};
+std::string dead_event_advice(const std::string& url, const std::string& general) {
+  const std::string option{traits_of_scheme(url).retry_rejected_url_option};
   if (option.empty() || url.find(option) != std::string::npos) return general;
   return "with " + option + " in the URL refused events are tried again" + (general.empty() ? "" : "; " + general);
 }
@@ -121,11 +121,11 @@ void restrict_to_handled_types(Gate& gate, const RouteOptions& route, const LogS
   });
 }
 
-void find_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestination>>& known) {
+void assign_shared_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestination>>& known) {
   for (std::size_t at = 0; at < plan.served.routes.size(); ++at) {
     const RouteOptions& route = plan.served.routes[at];
     std::size_t same = 0;
-    while (same < known.size() && !known[same]->serves(route)) ++same;
+    while (same < known.size() && !known[same]->matches_route(route)) ++same;
     if (same == known.size())
       known.push_back(std::make_shared<SharedDestination>(route, plan.workers[at], plan.options.lease / 3));
     known[same]->add_store();
@@ -145,7 +145,7 @@ void require_distinct_names(const std::vector<ServedStore>& stores) {
 
 }  // namespace
 
-bool StorePlan::shares_a_route() const {
+bool StorePlan::has_shared_destination() const {
   return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
 }
 
@@ -196,7 +196,8 @@ OpenContext StorePlan::transport_context() const {
   return context;
 }
 
-std::unique_ptr<ITransport> StorePlan::wrapped(const std::string& name, std::unique_ptr<ITransport> inner) const {
+std::unique_ptr<ITransport> StorePlan::decorate_transport(const std::string& name,
+                                                          std::unique_ptr<ITransport> inner) const {
   if (options.debug) inner = std::make_unique<LoggedTransport>(std::move(inner), name, transport_context().debug);
   return options.wrap_transport ? options.wrap_transport(name, std::move(inner)) : std::move(inner);
 }
@@ -226,14 +227,14 @@ std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<
     route.name = given.name();
     const std::string url = connectors.url_by_rules ? connectors.url_by_rules(given.url, rules) : given.url;
     const auto open = [&] { return connectors.open_route(url, context); };
-    if (routes.size() == only) route.transport = wrapped(route.name, destinations[only]->connect(open));
+    if (routes.size() == only) route.transport = decorate_transport(route.name, destinations[only]->connect(open));
     route.retry = given.policy.retry_or(options.retry);
     route.gate = gates[routes.size()];
     route.budget = given.policy.deadline;
     if (connectors.timeout_of) route.timeout = connectors.timeout_of(given.url);
     route.cancel_dead = given.policy.cancel_dead;
     route.max_age = given.max_age;
-    route.advice = advice_for(url, served.advice);
+    route.advice = dead_event_advice(url, served.advice);
     routes.push_back(std::move(route));
   }
   return routes;
@@ -250,7 +251,7 @@ PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventQueries& st
             given.workers,
             given.destinations,
             given.gates,
-            given.listening,
+            given.log_listener,
             rules_} {
   for (std::size_t at = 0; plan_.leaves_unhandled_types_to_others() && at < plan_.served.routes.size(); ++at)
     if (RouteOptions& route = plan_.served.routes[at]; route.event_types.empty() && plan_.connectors.event_types_of) {
@@ -276,16 +277,16 @@ std::vector<StorePlan> plan_stores(const ServiceOptions& options, const Connecto
     plan.log = [sink = options.log, prefix = plan.prefix()](LogLevel level, std::string_view line) {
       if (sink) sink(level, prefix + std::string{line});
     };
-    if (options.log) plan.listening = served.store.listen(plan.log);
+    if (options.log) plan.log_listener = served.store.listen(plan.log);
     plan.served.store = Store([store = served.store, lease = options.lease] {
       return detail::with_limited_transactions(store.connect(), lease);
     });
     try {
       choose_routes(plan);
     } catch (const ConfigError& error) {
-      std::rethrow_exception(detail::prefixed(plan.prefix(), error));
+      std::rethrow_exception(detail::with_message_prefix(plan.prefix(), error));
     }
-    find_destinations(plan, known);
+    assign_shared_destinations(plan, known);
     plans.push_back(std::move(plan));
   }
   return plans;

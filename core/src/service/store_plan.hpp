@@ -24,8 +24,8 @@ struct StorePlan {
   std::vector<std::shared_ptr<SharedDestination>> destinations{};
   /// The destinations' gates, wrapped so that a pause applies to this store alone.
   std::vector<std::shared_ptr<Gate>> gates{};
-  std::shared_ptr<void> listening{};  ///< The store's own warnings go to the log while this lives.
-  StoreRules rules{};                 ///< They are empty until PlanWithStoreRules has read them.
+  std::shared_ptr<void> log_listener{};  ///< The store's own warnings go to the log while this lives.
+  StoreRules rules{};                    ///< They are empty until PlanWithStoreRules has read them.
   /// How transports reach the store. Each PlanWithStoreRules has its own, so that a restarted relay reads the store's
   /// origin again.
   detail::TransportStore transport_store{[store = served.store] { return store.connect(); }};
@@ -35,14 +35,15 @@ struct StorePlan {
   /// Whether an event that this program has no handler for is left to another instance, as in a rolling deployment.
   [[nodiscard]] bool leaves_unhandled_types_to_others() const { return rules.value("preset") == "production"; }
   /// Whether another store has one of its destinations too.
-  [[nodiscard]] bool shares_a_route() const;
+  [[nodiscard]] bool has_shared_destination() const;
   [[nodiscard]] RunnerOptions runner_options() const;
   /// Returns the name under which relays with these routes share partitions, or "" if this one does not.
   [[nodiscard]] std::string partition_group(bool writes_once) const;
   /// Returns what the transports of this store are opened with.
   [[nodiscard]] OpenContext transport_context() const;
   /// Adds the debug log and ServiceOptions::wrap_transport.
-  [[nodiscard]] std::unique_ptr<ITransport> wrapped(const std::string& name, std::unique_ptr<ITransport> inner) const;
+  [[nodiscard]] std::unique_ptr<ITransport> decorate_transport(const std::string& name,
+                                                               std::unique_ptr<ITransport> inner) const;
   /// Serves as RelayRunner::OpenRoutes.
   /// Transports that read the store do so through `write_once`, if it is given.
   [[nodiscard]] std::vector<Route> open_routes(std::size_t only, const std::optional<WriteOnce>& write_once = {}) const;

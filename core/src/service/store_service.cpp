@@ -45,10 +45,10 @@ std::vector<OutageWatch::Destination> watched_routes(const StorePlan& plan) {
   return watched;
 }
 
-ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool writes_once) {
+ListedRelay listed_relay(const StorePlan& plan, const std::string& owner, bool is_write_once_relay) {
   ListedRelay relay{owner, plan.options.lease};
-  relay.write_once = writes_once;
-  relay.partition_group = plan.partition_group(writes_once);
+  relay.write_once = is_write_once_relay;
+  relay.partition_group = plan.partition_group(is_write_once_relay);
   relay.partition_owner = unique_owner();
   relay.ordering = plan.options.ordering;
   relay.serves_subscriptions = kWithSubscriptions && plan.connectors.open_subscription;
@@ -79,9 +79,9 @@ StoreService::StoreService(const StorePlan& given, bool drain)
       sources_(plan_, drain),
       status_writer_({plan_, routes_, commands_, sampler_, registration_, sources_, traits_.spares_flash, drain}),
       runner_(open_runner()) {
-  require_addresses(plan_, traits_.fixed_fields);
+  require_url_fields_present(plan_, traits_.fixed_fields);
   subscriptions_ = subscriptions_of(plan_, sampler_, status_thread_, sources_);
-  warn_of_clock();
+  warn_of_clock_skew();
   if (plan_.options.write_once && runner_ && !write_once_)
     plan_.log(LogLevel::warning,
               "write-once works on Waybill's own table only; the events of this one are claimed as usual");
@@ -93,7 +93,7 @@ StoreService::StoreService(const StorePlan& given, bool drain)
   // These two come last, so that a service that can't begin writes nothing.
   if (runner_) free_partitions_of_dead_relays(*store_, plan_.log);
   status_writer_.open(*store_);
-  follows_write_once_ = may_write_once_ && finds_write_once_relays(*store_, registration_);
+  must_await_handover_ = may_write_once_ && needs_write_once_handover(*store_, registration_);
   rules_check_task_.run_if_due([] {});  // They have just been read.
   status_thread_.start([this](bool woken) { return update_status(woken); });
 }
@@ -103,7 +103,7 @@ std::optional<Duration> StoreService::update_status(bool woken) noexcept {
   std::optional<Duration> wait;
   const auto update = [&](IEventRepository& store) {
     wait = status_writer_.update(store, woken);
-    wait = sooner(wait, watch_rules(store, woken));
+    wait = sooner(wait, stop_if_rules_changed(store, woken));
   };
   try {
     background_connection_->use(update);
@@ -117,16 +117,16 @@ std::optional<Duration> StoreService::update_status(bool woken) noexcept {
 
 // Ends the run if the store's rules have changed. This needs no timer of its own: a commit to a SQLite file wakes the
 // status writer, and on a server the writer runs anyway to renew the relay's entry.
-std::optional<Duration> StoreService::watch_rules(IEventRepository& store, bool woken) noexcept {
+std::optional<Duration> StoreService::stop_if_rules_changed(IEventRepository& store, bool woken) noexcept {
   if (is_drain_ || !runner_ || have_rules_changed_) return std::nullopt;
-  if (woken || registration_.must_renew()) rules_check_task_.want();
+  if (woken || registration_.must_renew_entry()) rules_check_task_.want();
   try {
     // read_rules() is not used here, because it would report a revoked privilege as a store without rules.
     rules_check_task_.run_if_due([&] { have_rules_changed_ = notes::kRules.read(store) != plan_.rules; });
   } catch (const std::exception&) {
     return std::nullopt;  // The status writer tells what is wrong with the store.
   }
-  if (!have_rules_changed_) return registration_.must_renew() ? std::nullopt : rules_check_task_.wait();
+  if (!have_rules_changed_) return registration_.must_renew_entry() ? std::nullopt : rules_check_task_.wait();
   plan_.log(LogLevel::info, "the store's rules have changed; the relay finishes what is under way, and follows them");
   stop_background_work(false);
   runner_->stop_within(std::chrono::days{365});  // Nobody waits for this end, so no delivery is cut short.
@@ -148,7 +148,7 @@ std::optional<WriteOnce> StoreService::open_write_once() {
 bool StoreService::have_waiting_types_changed() {
   std::size_t waiting = 0;
   for (std::size_t at = 0; at < plan_.gates.size(); ++at)
-    waiting += plan_.served.routes[at].event_types.empty() ? LockedGate(*plan_.gates[at]).hanging().size()
+    waiting += plan_.served.routes[at].event_types.empty() ? LockedGate(*plan_.gates[at]).hanging_deliveries().size()
                                                            : plan_.gates[at]->state().endpoints_paused;
   return waiting_type_count_.exchange(waiting) != waiting;
 }
@@ -182,8 +182,8 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   const auto connect = [this] {
     std::unique_ptr<IEventRepository> store = plan_.served.store.connect();
     if (write_once_) store = write_once_->wrap(std::move(store));
-    return shared_route_tracker_.watch(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store))
-                                                                : std::move(store));
+    return shared_route_tracker_.wrap_connection(plan_.options.wrap_store ? plan_.options.wrap_store(std::move(store))
+                                                                          : std::move(store));
   };
   auto runner = std::make_unique<RelayRunner>(
       connect, [this](std::size_t only) { return plan_.open_routes(only, write_once_); }, std::move(options), sampler_,
@@ -194,8 +194,8 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
 
 // Warns if the store's clock is off. A shared gate uses the clock of whichever store asks it, and would take a
 // difference of more than a second for elapsed time.
-void StoreService::warn_of_clock() {
-  if (!plan_.shares_a_route()) return;
+void StoreService::warn_of_clock_skew() {
+  if (!plan_.has_shared_destination()) return;
   const Timestamp time = store_->now();
   const Duration difference = std::chrono::abs(time - SystemClock{}.now());
   if (difference > std::chrono::seconds{1})
@@ -227,7 +227,7 @@ StoreReport StoreService::run() {
   });
   if (!runner_) sources_.wait();
   if (runner_) {
-    if (follows_write_once_) follow_write_once_relays(plan_.served.store, registration_, stop_, plan_.log);
+    if (must_await_handover_) await_write_once_handover(plan_.served.store, registration_, stop_, plan_.log);
     subscriptions_->begin();
     report.summary = runner_->run();
     report.dead_deliveries = subscriptions_->end(report.summary, is_drain_);

@@ -55,11 +55,11 @@ class StoreService {
  private:
   [[nodiscard]] std::unique_ptr<RelayRunner> open_runner();
   [[nodiscard]] std::optional<WriteOnce> open_write_once();
-  void warn_of_clock();
+  void warn_of_clock_skew();
   /// Returns the error of the store at which the routes or the subscriptions fail now, if any. Thread-safe.
   [[nodiscard]] std::string store_error() const;
   [[nodiscard]] std::optional<Duration> update_status(bool woken) noexcept;
-  [[nodiscard]] std::optional<Duration> watch_rules(IEventRepository& store, bool woken) noexcept;
+  [[nodiscard]] std::optional<Duration> stop_if_rules_changed(IEventRepository& store, bool woken) noexcept;
   void end_write_once();
   /// Returns whether the number of event types that wait for another relay has changed. Thread-safe.
   [[nodiscard]] bool have_waiting_types_changed();
@@ -79,7 +79,7 @@ class StoreService {
   const std::optional<WriteOnce> write_once_;
   const std::vector<RouteState> routes_;
   RouteSampler sampler_;
-  CommandFollower commands_;
+  OperatorCommandPoller commands_;
   OutageWatch outages_;
   SharedRouteTracker shared_route_tracker_;
   RelayRegistration registration_;
@@ -93,7 +93,7 @@ class StoreService {
   std::unique_ptr<RelayRunner> runner_;  ///< The runner is empty when the store has only sources.
   std::optional<BackgroundMaintenance> maintenance_;
   std::exception_ptr source_error_;
-  bool follows_write_once_{false};
+  bool must_await_handover_{false};
   StopFlag stop_;
 };
 

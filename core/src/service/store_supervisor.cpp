@@ -84,7 +84,7 @@ bool StoreSupervisor::try_to_open_and_serve(bool drain, bool is_first) {
   } catch (const ConfigError& error) {
     // Wrong settings end the whole service only at the first try. Later the other stores are at work, and an error such
     // as a port in use must not stop them.
-    return note_failure(error.what(), drain, is_first ? detail::prefixed(plan_.prefix(), error) : nullptr);
+    return note_failure(error.what(), drain, is_first ? detail::with_message_prefix(plan_.prefix(), error) : nullptr);
   } catch (const std::exception& error) {
     return note_failure(error.what(), drain, nullptr);
   }

@@ -91,10 +91,10 @@ class SubscriptionThread final : public SubscriptionService {
     options.idle_poll = plan_.options.idle_poll;
     options.shutdown_deadline = plan_.options.shutdown_deadline;
     const auto open = [&plan = plan_](Subscription one, Timestamp now) {
-      if (plan.connectors.url_by_rules && traits_of_scheme(one.to).takes_rules_in_subscriptions)
+      if (plan.connectors.url_by_rules && traits_of_scheme(one.to).applies_rules_to_subscriptions)
         one.to = plan.connectors.url_by_rules(one.to, plan.rules);
-      return plan.wrapped("subscription:" + one.name,
-                          plan.connectors.open_subscription(one, now, plan.transport_context()));
+      return plan.decorate_transport("subscription:" + one.name,
+                                     plan.connectors.open_subscription(one, now, plan.transport_context()));
     };
     options.subscriptions = {plan_.runner_options().relay, plan_.options.retry, plan_.served.subscriptions, open,
                              plan_.connectors.timeout_of};

@@ -26,12 +26,12 @@ bool filter_allows_status(const EventFilter& filter, Status status) {
 bool will_receive(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
-  const bool may_catch_up = !is_new && definition.starts_before(event) && !is_withdrawn(event);
+  const bool may_catch_up = !is_new && definition.start_includes(event) && !is_withdrawn(event);
   const SubscriptionProgress* progress = may_catch_up ? txn.progress(definition.id) : nullptr;
   const bool is_caught_up_with = progress != nullptr && progress->catch_up_to;
-  if (is_new ? !definition.reaches(event) : !is_caught_up_with) return false;
+  if (is_new ? !definition.may_receive_new_event(event) : !is_caught_up_with) return false;
   if (wants.members.empty() || !event.event_payload.empty()) return wants.wants(event);
-  const std::vector<Event> whole = events_among(txn.tables, {}, std::span(&event.id, 1), true);
+  const std::vector<Event> whole = read_events_by_ids(txn.tables, {}, std::span(&event.id, 1), true);
   return !whole.empty() && wants.wants(whole.front());
 }
 
@@ -50,15 +50,16 @@ Delivery delivery_of(const Held& row, const SubscriptionProgress* progress) {
   return delivery;
 }
 
-std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
-                                                  std::span<const Event> events, Marks& marks) {
+std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const Definition& definition,
+                                                       std::span<const Event> events, FanOutRecords& marks) {
   using State = Delivery::State;
   Tables& tables = txn.tables;
   std::unordered_map<Id, Delivery> found;
   Ids given;
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
-    const bool is_new = mark == marks.end() || !is_mark_of(mark->second, event, tables.has_fixed_create_time());
+    const bool is_new =
+        mark == marks.end() || !is_fan_out_record_of(mark->second, event, tables.has_fixed_create_time());
     const std::optional<Recipients::Fate> fate = is_new ? std::nullopt : Recipients(mark->second).find(definition.id);
     if (!fate && !will_receive(txn, definition, event, is_new)) continue;
     Delivery& delivery = found[event.id];
@@ -83,12 +84,13 @@ std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Defini
   return found;
 }
 
-std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events, Marks& marks) {
+std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events,
+                                                   FanOutRecords& marks) {
   std::set<Id> ids;
   Ids unoffered;
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
-    if (mark == marks.end() || !is_mark_of(mark->second, event, txn.tables.has_fixed_create_time()))
+    if (mark == marks.end() || !is_fan_out_record_of(mark->second, event, txn.tables.has_fixed_create_time()))
       unoffered.push_back(event.id);
     else
       for (const Id id : Recipients(mark->second).all()) ids.insert(id);
@@ -103,7 +105,8 @@ std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<c
     if (!txn.catalog.needs_payloads() || !event.event_payload.empty())
       add_recipients(event);
     else
-      for (const Event& whole : events_among(txn.tables, {}, std::span(&event.id, 1), true)) add_recipients(whole);
+      for (const Event& whole : read_events_by_ids(txn.tables, {}, std::span(&event.id, 1), true))
+        add_recipients(whole);
   }
   Ids with_start;
   for (const Definition& one : txn.catalog.all())
@@ -120,16 +123,17 @@ std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<c
 
 std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
   const bool payloads = txn.catalog.needs_payloads();
-  const std::size_t at_once = payloads ? 32 : kRowsAtOnce;
+  const std::size_t at_once = payloads ? 32 : kDeliveriesPerTxn;
   const Ids coming = events_awaiting_fan_out(txn);
   std::map<Id, Tables::Counts> counts;
   Ids recipients;
   for (Tables::IdList rest(coming); !rest.empty(); rest = rest.subspan(std::min(at_once, rest.size()))) {
     const Tables::IdList part = rest.first(std::min(at_once, rest.size()));
-    const Marks marks = marks_among(txn.tables, part);
-    for (const Event& event : events_among(txn.tables, {}, part, payloads)) {
+    const FanOutRecords marks = read_fan_out_records(txn.tables, part);
+    for (const Event& event : read_events_by_ids(txn.tables, {}, part, payloads)) {
       const auto mark = marks.find(event.id);
-      if (mark != marks.end() && is_mark_of(mark->second, event, txn.tables.has_fixed_create_time())) continue;
+      if (mark != marks.end() && is_fan_out_record_of(mark->second, event, txn.tables.has_fixed_create_time()))
+        continue;
       if (is_withdrawn(event)) continue;
       txn.catalog.find_recipients(event, recipients);
       // A create_time east of UTC lies ahead for hours, but a route's claim has the store's own time.
@@ -163,7 +167,7 @@ void overlay_delivery_state(Event& event, const Delivery& delivery, const Subscr
       state.publish_status = Status::cancelled;
   }
   state.retry_count = delivery.attempts;
-  state.max_retry_count = std::max(attempts_of(subscription, event, delivery.attempts_of_policy),
+  state.max_retry_count = std::max(attempt_limit(subscription, event, delivery.attempts_of_policy),
                                    delivery.attempts + (delivery.next_try ? 1 : 0));
   state.next_retry_time = delivery.next_try;
   state.last_publish_time = delivery.last_try;
@@ -200,17 +204,18 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
   bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
                   filter_allows_status(filter, Status::succeeded) || filter_allows_status(filter, Status::cancelled);
   if (!by_event && filter_allows_status(filter, Status::pending)) {
-    // Where the deliveries that no relay has queued yet can't be listed, deliveries_among() is asked about each event.
+    // Where the deliveries that no relay has queued yet can't be listed, deliveries_for_events() is asked about each
+    // event.
     if (!coming) coming = events_awaiting_fan_out(txn);
     const SubscriptionProgress* progress = txn.progress(definition.id);
     by_event = coming->size() == kMaxAwaitingFanOut || (progress != nullptr && progress->catch_up_to);
   }
   if (by_event) {
     found.events =
-        tables.events(without_state_conditions(filter), {kRowsAtOnce, page.newest_first, page.after_id, false});
-    if (found.events.size() == kRowsAtOnce) found.next = found.events.back().id;
+        tables.events(without_state_conditions(filter), {kDeliveriesPerTxn, page.newest_first, page.after_id, false});
+    if (found.events.size() == kDeliveriesPerTxn) found.next = found.events.back().id;
   } else {
-    const Tables::Walk walk{kRowsAtOnce, page.after_id, page.newest_first};
+    const Tables::Walk walk{kDeliveriesPerTxn, page.after_id, page.newest_first};
     const auto in_order = [&](Id a, Id b) {
       return page.newest_first ? tables.is_before(b, a) : tables.is_before(a, b);
     };
@@ -220,13 +225,13 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
       std::copy_if(coming->begin(), coming->end(), std::back_inserter(ids),
                    [&](Id id) { return !page.after_id || in_order(*page.after_id, id); });
     }
-    keep_first_distinct(ids, kRowsAtOnce, in_order);
-    if (ids.size() == kRowsAtOnce) found.next = ids.back();
-    found.events = events_among(tables, without_state_conditions(filter), ids, false);
+    keep_first_distinct(ids, kDeliveriesPerTxn, in_order);
+    if (ids.size() == kDeliveriesPerTxn) found.next = ids.back();
+    found.events = read_events_by_ids(tables, without_state_conditions(filter), ids, false);
     if (page.newest_first) std::reverse(found.events.begin(), found.events.end());
   }
-  Marks marks = marks_among(tables, ids_in(found.events));
-  const auto deliveries = deliveries_among(txn, definition, found.events, marks);
+  FanOutRecords marks = read_fan_out_records(tables, event_ids_of(found.events));
+  const auto deliveries = deliveries_for_events(txn, definition, found.events, marks);
   for (Event& event : found.events)
     if (const auto one = deliveries.find(event.id); one != deliveries.end())
       overlay_delivery_state(event, one->second, definition.subscription);

@@ -9,15 +9,16 @@
 namespace waybill::subscribed {
 
 /// One transaction lists or changes at most this many deliveries.
-inline constexpr std::size_t kRowsAtOnce = 500;
+inline constexpr std::size_t kDeliveriesPerTxn = 500;
 
 [[nodiscard]] Delivery delivery_of(const Held& row, const SubscriptionProgress* progress);
 /// Returns by event id the deliveries that the subscription has or will get. `marks` are those of the events.
-[[nodiscard]] std::unordered_map<Id, Delivery> deliveries_among(Transaction& txn, const Definition& definition,
-                                                                std::span<const Event> events, Marks& marks);
+[[nodiscard]] std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const Definition& definition,
+                                                                     std::span<const Event> events,
+                                                                     FanOutRecords& marks);
 /// Returns the subscriptions that have or may get a delivery of one of these events, sorted by name.
 [[nodiscard]] std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events,
-                                                                 Marks& marks);
+                                                                 FanOutRecords& marks);
 /// Counts, for each subscription, the events that it will get but that are not fanned out yet. It looks only at
 /// events_awaiting_fan_out().
 [[nodiscard]] std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn);
@@ -49,6 +50,6 @@ struct DeliveryPage {
 void adjust_for_clock_jump(Transaction& txn, Timestamp before);
 /// Applies Lease::corrected() to the subscription's leases. `unstepped` is the time that the clock would show had it
 /// not been set forward, which is normally the present.
-void correct_leases(Transaction& txn, Id subscription, Timestamp unstepped);
+void correct_leases_for_clock(Transaction& txn, Id subscription, Timestamp unstepped);
 
 }  // namespace waybill::subscribed

@@ -23,12 +23,12 @@ struct OpenLease {
   Claim claim{};
   /// The time of the last claim on the relay's stopwatch.
   Duration claimed_at{0};
-  Outcomes done{};
+  PendingSettlements done{};
   BatchHistory history{};
-  Duration heartbeat_at{Duration::min()};
+  Duration next_heartbeat_at{Duration::min()};
   bool is_lost{false};  ///< Another relay has taken over, or the answer to a commit was lost.
 
-  [[nodiscard]] bool is_over() const { return done.settlements.empty() && dispatcher->held() == 0; }
+  [[nodiscard]] bool is_fully_settled() const { return done.settlements.empty() && dispatcher->held() == 0; }
   /// Has the dispatcher turn the deliveries that have ended into settlements in `done`.
   void collect(Duration time) { dispatcher->collect(claim.time + (time - claimed_at), done); }
 };
@@ -52,17 +52,17 @@ struct ExchangeOutcome {
   std::map<Id, LeaseChange> changes{};
   std::set<Id> settled{};  ///< The outcomes of these leases are recorded, or have come too late.
   /// When each of these subscriptions next has something to deliver.
-  std::vector<std::pair<Id, Timestamp>> work_at{};
+  std::vector<std::pair<Id, Timestamp>> next_work_at{};
   /// The deliveries that are now dead, each as its lease and the index of its settlement.
-  std::vector<std::pair<const OpenLease*, std::size_t>> died{};
+  std::vector<std::pair<const OpenLease*, std::size_t>> dead_lettered{};
   std::vector<const OpenLease*> fenced{};
   /// Other relays' leases that had expired and were ended.
   std::vector<std::shared_ptr<OpenLease>> recovered{};
   /// The event ids that fan_out() has left for its next call.
-  Ids found{};
-  std::size_t unwanted{0};
+  Ids fan_out_ids_left{};
+  std::size_t unmatched_event_count{0};
   std::int64_t turn{0};
-  bool more_events{false};
+  bool has_more_to_fan_out{false};
 };
 
 }  // namespace waybill::subscribed

@@ -19,13 +19,14 @@ std::optional<Duration> max_age_of(const Catalog& catalog, Id subscription) {
 
 /// Expires deliveries that were queued more than `max_age` ago, unless their age really counts from a later time, which
 /// is then stored. Returns how many have expired.
-std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, const Ids& queued, const Ids& held) {
+std::size_t expire_delivery_batch(Transaction& txn, Id subscription, Duration max_age, const Ids& queued,
+                                  const Ids& held) {
   Tables& tables = txn.tables;
   const Timestamp before = txn.now - max_age;
   Ids ids = queued;
   ids.insert(ids.end(), held.begin(), held.end());
   std::unordered_map<Id, Timestamp> scheduled;
-  for (const Event& event : events_among(tables, {}, ids, false))
+  for (const Event& event : read_events_by_ids(tables, {}, ids, false))
     if (const std::optional<Timestamp> time = scheduled_for(event, before)) scheduled.emplace(event.id, *time);
   const auto age_start = [&](Id event, Timestamp since) {
     const auto time = scheduled.find(event);
@@ -56,42 +57,42 @@ std::size_t expire_some(Transaction& txn, Id subscription, Duration max_age, con
 
 }  // namespace
 
-void Expiry::search(IEventRepository& store, Catalog& catalog) {
+void DeliveryExpirer::find_overdue(IEventRepository& store, Catalog& catalog) {
   read_txn(store, catalog, [&](Transaction& txn) {
     const auto has_max_age = [](const Definition& one) { return one.subscription.max_age.has_value(); };
     if (std::none_of(catalog.all().begin(), catalog.all().end(), has_max_age)) return;
-    for (const auto& [id, oldest] : txn.with_deliveries())
+    for (const auto& [id, oldest] : txn.subscriptions_with_backlog())
       if (const std::optional<Duration> max_age = max_age_of(catalog, id); max_age && oldest < txn.now - *max_age)
         subscriptions_to_expire_.insert(id);
   });
 }
 
-std::size_t Expiry::step(IEventRepository& store, Catalog& catalog) {
+std::size_t DeliveryExpirer::step(IEventRepository& store, Catalog& catalog) {
   // After an error it waits for the next search, so that one subscription can't fail every step.
   const Id id = subscriptions_to_expire_.extract(subscriptions_to_expire_.begin()).value();
   std::size_t expired = 0;
   bool has_more = false;
   write_txn(store, catalog, [&](Transaction& txn) {
     const std::optional<Duration> max_age = max_age_of(catalog, id);  // It may have been changed since the search.
-    const Ids queued = max_age ? txn.tables.queued_before(id, txn.now - *max_age, kRowsAtOnce) : Ids{};
-    const Ids held = max_age ? events_of(txn.tables.held_before(id, txn.now - *max_age, kRowsAtOnce)) : Ids{};
-    has_more = queued.size() == kRowsAtOnce || held.size() == kRowsAtOnce;
-    expired = max_age ? expire_some(txn, id, *max_age, queued, held) : 0;
+    const Ids queued = max_age ? txn.tables.queued_before(id, txn.now - *max_age, kDeliveriesPerTxn) : Ids{};
+    const Ids held = max_age ? events_of(txn.tables.held_before(id, txn.now - *max_age, kDeliveriesPerTxn)) : Ids{};
+    has_more = queued.size() == kDeliveriesPerTxn || held.size() == kDeliveriesPerTxn;
+    expired = max_age ? expire_delivery_batch(txn, id, *max_age, queued, held) : 0;
   });
   if (has_more) subscriptions_to_expire_.insert(id);
   return expired;
 }
 
-void correct_leases(Transaction& txn, Id subscription, Timestamp unstepped) {
+void correct_leases_for_clock(Transaction& txn, Id subscription, Timestamp unstepped) {
   const SubscriptionProgress* known = txn.progress(subscription);
   for (std::size_t at = 0; known != nullptr && at < known->leases.size(); ++at)
     if (const std::optional<Lease> corrected = known->leases[at].time.corrected({txn.now, unstepped}))
-      txn.change_progress(subscription).leases[at].time = *corrected;
+      txn.edit_progress(subscription).leases[at].time = *corrected;
 }
 
 void adjust_for_clock_jump(Transaction& txn, Timestamp before) {
   txn.load_all_progress();
-  for (const Definition& one : txn.catalog.all()) correct_leases(txn, one.id, before);
+  for (const Definition& one : txn.catalog.all()) correct_leases_for_clock(txn, one.id, before);
   txn.changed = txn.head.record_clock_jump(before, txn.now) || txn.changed;
 }
 
@@ -101,8 +102,8 @@ namespace waybill {
 
 std::size_t Subscriptions::expire() {
   subscribed::Catalog catalog;
-  subscribed::Expiry expiry;
-  expiry.search(store_, catalog);
+  subscribed::DeliveryExpirer expiry;
+  expiry.find_overdue(store_, catalog);
   std::size_t count = 0;
   while (expiry.has_work()) count += expiry.step(store_, catalog);
   return count;

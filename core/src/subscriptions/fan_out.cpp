@@ -25,10 +25,10 @@ class FanOutWriter {
  public:
   explicit FanOutWriter(Transaction& txn) : txn_(txn) {}
 
-  void mark(Id event, std::string mark_text) { marks_.push_back({event, std::move(mark_text)}); }
+  void mark(Id event, std::string mark_text) { fan_out_records_.push_back({event, std::move(mark_text)}); }
   /// The age of a delayed event's delivery counts from its time.
   void queue(Id subscription, const Event& event) {
-    queues_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
+    events_to_enqueue_[{subscription, scheduled_for(event, txn_.now).value_or(txn_.now)}].push_back(event.id);
   }
   /// Gives the subscription an event that has a mark already.
   void add_recipient(Id subscription, const Event& event, std::string mark_text) {
@@ -38,11 +38,11 @@ class FanOutWriter {
   }
 
   void save() {
-    if (marks_.empty()) return;
+    if (fan_out_records_.empty()) return;
     txn_.changed = true;
-    txn_.tables.put_marks(marks_);
+    txn_.tables.put_marks(fan_out_records_);
     Tables::BySubscription<Tables::Queued> deliveries;
-    for (const auto& [key, events] : queues_) {
+    for (const auto& [key, events] : events_to_enqueue_) {
       for (const Id event : events) deliveries.push_back({key.first, {event, key.second}});
       txn_.given.insert(key.first);
     }
@@ -51,30 +51,31 @@ class FanOutWriter {
 
  private:
   Transaction& txn_;
-  std::vector<Tables::Mark> marks_;
-  std::map<std::pair<Id, Timestamp>, Ids> queues_;
+  std::vector<Tables::Mark> fan_out_records_;
+  std::map<std::pair<Id, Timestamp>, Ids> events_to_enqueue_;
 };
 
 /// One call of fan_out(). It gathers the ids to look at, reads as many events and marks as fit into one transaction,
 /// works out an EventPlan for each, and then writes all changes together.
 class FanOut {
  public:
-  FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), ids_(ids) {}
+  FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), candidate_ids_(ids) {}
 
   bool run() {
     std::vector<Event> after_tail = tables_.events({}, {kMaxFanOutEvents, false, txn_.head.tail, false});
-    const Ids tail = ids_in(after_tail);
+    const Ids tail = event_ids_of(after_tail);
     if (!txn_.catalog.needs_payloads())
       for (Event& event : after_tail) events_by_id_.emplace(event.id, std::move(event));
     add(tail);
-    read_changed();
-    std::size_t count = choose();
-    while ((txn_.head.ordered || txn_.catalog.has_ordered()) && add_predecessors(count)) count = choose();
-    const Tables::IdList done(ids_.data(), count);
+    read_changed_event_ids();
+    std::size_t count = plan_events_that_fit();
+    while ((txn_.head.ordered || txn_.catalog.has_ordered_subscription()) && add_predecessors(count))
+      count = plan_events_that_fit();
+    const Tables::IdList done(candidate_ids_.data(), count);
     apply(done);
     advance_tail(done, tail);
-    ids_.erase(ids_.begin(), ids_.begin() + static_cast<std::ptrdiff_t>(count));
-    return !ids_.empty() || tail.size() == kMaxFanOutEvents || changed_ids_.size() == kMaxFanOutEvents;
+    candidate_ids_.erase(candidate_ids_.begin(), candidate_ids_.begin() + static_cast<std::ptrdiff_t>(count));
+    return !candidate_ids_.empty() || tail.size() == kMaxFanOutEvents || changed_ids_.size() == kMaxFanOutEvents;
   }
 
  private:
@@ -83,11 +84,11 @@ class FanOut {
     std::optional<Event> event{};  ///< Its payload is dropped.
     // The text of the mark to be saved.
     std::string mark{};
-    Ids recipients{};          ///< These subscriptions get the event now.
-    Ids lost_for{};            ///< These may still wait for an event that had this id and is gone.
-    Ids withdrawn_for{};       ///< These may still wait for this event, though it was withdrawn.
-    Ids rescheduled_for{};     ///< These may wait for a time that the event no longer has.
-    bool has_old_mark{false};  ///< The mark is that of an event that is gone.
+    Ids recipients{};                      ///< These subscriptions get the event now.
+    Ids subscriptions_losing_event{};      ///< These may still wait for an event that had this id and is gone.
+    Ids subscriptions_to_withdraw{};       ///< These may still wait for this event, though it was withdrawn.
+    Ids subscriptions_to_reschedule{};     ///< These may wait for a time that the event no longer has.
+    bool has_stale_fan_out_record{false};  ///< The mark is that of an event that is gone.
     bool is_new{false};
     bool is_restored{false};
     bool has_predecessors_read{false};
@@ -95,27 +96,28 @@ class FanOut {
   };
 
   void add(const Ids& ids) {
-    ids_.insert(ids_.end(), ids.begin(), ids.end());
-    keep_first_distinct(ids_, kMaxCarriedOverIds, txn_.by_id());
+    candidate_ids_.insert(candidate_ids_.end(), ids.begin(), ids.end());
+    keep_first_distinct(candidate_ids_, kMaxCarriedOverIds, txn_.by_id());
   }
 
-  void read_changed() {
+  void read_changed_event_ids() {
     changed_ids_ = events_of(tables_.queued(Tables::kChanged, {kMaxFanOutEvents}));
     if (!changed_ids_.empty()) add(changed_ids_);
   }
 
   /// Returns how many of the first ids fit into this transaction, and reads those.
-  std::size_t choose() {
+  std::size_t plan_events_that_fit() {
     constexpr std::size_t kFirstPart = 32;
-    const std::size_t most = std::min(ids_.size(), kMaxFanOutEvents);
+    const std::size_t most = std::min(candidate_ids_.size(), kMaxFanOutEvents);
     std::size_t count = 0;
     for (std::size_t deliveries = 0, bytes = 0;
          count < most && deliveries < kMaxFanOutDeliveries && bytes < kMaxFanOutBytes; ++count) {
       const std::size_t part = txn_.catalog.needs_payloads() ? kFirstPart : std::max(kFirstPart, 4 * count);
-      if (!plans_by_id_.contains(ids_[count])) load(Tables::IdList(ids_).subspan(count, std::min(part, most - count)));
-      const EventPlan& item = plans_by_id_.at(ids_[count]);
-      deliveries +=
-          item.recipients.size() + item.lost_for.size() + item.withdrawn_for.size() + item.rescheduled_for.size();
+      if (!plans_by_id_.contains(candidate_ids_[count]))
+        load(Tables::IdList(candidate_ids_).subspan(count, std::min(part, most - count)));
+      const EventPlan& item = plans_by_id_.at(candidate_ids_[count]);
+      deliveries += item.recipients.size() + item.subscriptions_losing_event.size() +
+                    item.subscriptions_to_withdraw.size() + item.subscriptions_to_reschedule.size();
       bytes += item.bytes;
     }
     return count;
@@ -125,46 +127,48 @@ class FanOut {
     Ids unread;
     for (const Id id : ids)
       if (!events_by_id_.contains(id) && !plans_by_id_.contains(id)) unread.push_back(id);
-    for (Event& event : events_among(tables_, {}, unread, txn_.catalog.needs_payloads()))
+    for (Event& event : read_events_by_ids(tables_, {}, unread, txn_.catalog.needs_payloads()))
       events_by_id_.emplace(event.id, std::move(event));
-    Marks marks = marks_among(tables_, ids);
+    FanOutRecords marks = read_fan_out_records(tables_, ids);
     for (const Id id : ids) {
       const auto [place, is_first] = plans_by_id_.try_emplace(id);
       if (!is_first) continue;
       EventPlan& item = place->second;
       const auto event = events_by_id_.find(id);
       const auto mark = marks.find(id);
-      item.has_old_mark = mark != marks.end() && (event == events_by_id_.end() ||
-                                                  !is_mark_of(mark->second, event->second, fingerprints_create_time_));
-      if (item.has_old_mark) item.lost_for = Recipients(mark->second).given();
+      item.has_stale_fan_out_record =
+          mark != marks.end() && (event == events_by_id_.end() ||
+                                  !is_fan_out_record_of(mark->second, event->second, fingerprints_create_time_));
+      if (item.has_stale_fan_out_record) item.subscriptions_losing_event = Recipients(mark->second).given();
       if (event != events_by_id_.end())
-        compare_with_mark(std::move(event->second), mark == marks.end() || item.has_old_mark ? nullptr : &mark->second,
-                          item);
+        compare_with_mark(std::move(event->second),
+                          mark == marks.end() || item.has_stale_fan_out_record ? nullptr : &mark->second, item);
       else if (mark == marks.end())  // A delivery may have outlived its mark, so all queues are asked.
-        for (const auto& [subscription, oldest] : with_deliveries()) item.lost_for.push_back(subscription);
+        for (const auto& [subscription, oldest] : subscriptions_with_backlog())
+          item.subscriptions_losing_event.push_back(subscription);
     }
   }
 
-  const std::map<Id, Timestamp>& with_deliveries() {
+  const std::map<Id, Timestamp>& subscriptions_with_backlog() {
     return subscriptions_with_deliveries_ ? *subscriptions_with_deliveries_
-                                          : subscriptions_with_deliveries_.emplace(txn_.with_deliveries());
+                                          : subscriptions_with_deliveries_.emplace(txn_.subscriptions_with_backlog());
   }
 
   void compare_with_mark(Event event, std::string* mark, EventPlan& item) {
     item.is_new = mark == nullptr;
     item.is_restored = !item.is_new && !is_offered(*mark, event, fingerprints_create_time_);
     if (item.is_new) {
-      item.mark = new_mark(event, fingerprints_create_time_);
+      item.mark = new_fan_out_record(event, fingerprints_create_time_);
       txn_.catalog.find_recipients(event, item.recipients);
       for (const Id subscription : item.recipients) Recipients(item.mark).add(subscription);
     } else if (item.is_restored) {
       item.mark = std::move(*mark);
       item.recipients = Recipients(item.mark).restore();
     }
-    if (is_withdrawn(event)) item.withdrawn_for = item.is_new ? item.recipients : Recipients(*mark).given();
+    if (is_withdrawn(event)) item.subscriptions_to_withdraw = item.is_new ? item.recipients : Recipients(*mark).given();
     // An event that an operator has sent now comes with the changed ones, and has a time.
     if (!item.is_new && !item.is_restored && (requested_ids_.contains(event.id) || event.next_retry_time))
-      item.rescheduled_for = Recipients(*mark).given();
+      item.subscriptions_to_reschedule = Recipients(*mark).given();
     item.bytes = event.event_payload.size();
     std::string().swap(event.event_payload);
     item.event = std::move(event);
@@ -176,12 +180,12 @@ class FanOut {
   // events have all had their predecessors added before.
   bool add_predecessors(std::size_t count) {
     std::vector<const Event*> events;
-    for (const Id id : Tables::IdList(ids_.data(), count))
+    for (const Id id : Tables::IdList(candidate_ids_.data(), count))
       if (EventPlan& item = plans_by_id_.at(id); item.event && !item.recipients.empty())
         if (!std::exchange(item.has_predecessors_read, true)) events.push_back(&*item.event);
     if (events.empty()) return false;
     add(tables_.unoffered_before(events, kMaxCarriedOverIds));
-    read_changed();
+    read_changed_event_ids();
     return true;
   }
 
@@ -193,18 +197,18 @@ class FanOut {
     FanOutWriter writer(txn_);
     for (const Id id : ids) {
       EventPlan& item = plans_by_id_.at(id);
-      if (item.has_old_mark) old_marks.push_back(id);
-      for (const Id subscription : item.lost_for) lost[subscription].push_back(id);
-      for (const Id subscription : item.withdrawn_for) withdrawn[subscription].push_back(id);
-      for (const Id subscription : item.rescheduled_for) awaited[subscription].push_back(&*item.event);
+      if (item.has_stale_fan_out_record) old_marks.push_back(id);
+      for (const Id subscription : item.subscriptions_losing_event) lost[subscription].push_back(id);
+      for (const Id subscription : item.subscriptions_to_withdraw) withdrawn[subscription].push_back(id);
+      for (const Id subscription : item.subscriptions_to_reschedule) awaited[subscription].push_back(&*item.event);
       if (item.is_new || item.is_restored) writer.mark(id, std::move(item.mark));
-      if (item.is_new && item.recipients.empty()) ++txn_.unwanted;
+      if (item.is_new && item.recipients.empty()) ++txn_.unmatched_event_count;
       for (const Id subscription : item.recipients) {
-        if (item.is_restored && !uncount_cancelled(subscription)) continue;
+        if (item.is_restored && !decrement_cancelled_count(subscription)) continue;
         writer.queue(subscription, *item.event);
       }
     }
-    for (const auto& [subscription, events] : lost) Queue(txn_, subscription).lose(events);
+    for (const auto& [subscription, events] : lost) Queue(txn_, subscription).drop_as_lost(events);
     tables_.erase_marks(old_marks);
     writer.save();
     for (const auto& [subscription, events] : withdrawn) Queue(txn_, subscription).withdraw(events);
@@ -213,9 +217,9 @@ class FanOut {
   }
 
   /// Takes a restored delivery out of the count of cancelled ones. Returns false if the subscription was removed.
-  bool uncount_cancelled(Id subscription) {
+  bool decrement_cancelled_count(Id subscription) {
     if (txn_.progress(subscription) == nullptr) return false;
-    std::uint64_t& cancelled = txn_.change_progress(subscription).cancelled;
+    std::uint64_t& cancelled = txn_.edit_progress(subscription).cancelled;
     cancelled -= std::min<std::uint64_t>(cancelled, 1);
     return true;
   }
@@ -233,8 +237,9 @@ class FanOut {
 
   Transaction& txn_;
   Tables& tables_;
-  Ids& ids_;                                                              ///< They are sorted and unique.
-  const std::unordered_set<Id> requested_ids_{ids_.begin(), ids_.end()};  ///< The caller has found these.
+  Ids& candidate_ids_;  ///< They are sorted and unique.
+  const std::unordered_set<Id> requested_ids_{candidate_ids_.begin(),
+                                              candidate_ids_.end()};  ///< The caller has found these.
   bool fingerprints_create_time_{tables_.has_fixed_create_time()};
   Ids changed_ids_;
   std::unordered_map<Id, Event> events_by_id_;
@@ -243,8 +248,8 @@ class FanOut {
 };
 
 /// Returns the marks of the events that were offered, and adds the ids of the others to `unoffered`.
-Marks marks_of_offered(Tables& tables, const std::vector<Event>& events, Ids& unoffered) {
-  Marks marks = marks_among(tables, ids_in(events));
+FanOutRecords records_of_fanned_out_events(Tables& tables, const std::vector<Event>& events, Ids& unoffered) {
+  FanOutRecords marks = read_fan_out_records(tables, event_ids_of(events));
   const bool with_time = tables.has_fixed_create_time();
   for (const Event& event : events) {
     const auto mark = marks.find(event.id);
@@ -264,11 +269,11 @@ bool has_fan_out_work(Transaction& txn) {
 
 bool fan_out(Transaction& txn, Ids& found) { return FanOut(txn, found).run(); }
 
-void note_changed(Transaction& txn, Ids events) {
+void enqueue_changed(Transaction& txn, Ids events) {
   if (events.empty()) return;
   for (const Id listed : txn.tables.queued_among(Tables::kChanged, events)) std::erase(events, listed);
   txn.tables.enqueue(Tables::kChanged, events, txn.now);
-  txn.changed = txn.has_noted_changes = true;
+  txn.changed = txn.has_enqueued_changed_events = true;
 }
 
 bool catch_up(Transaction& txn, const Definition& definition) {
@@ -279,10 +284,10 @@ bool catch_up(Transaction& txn, const Definition& definition) {
   if (definition.start.from == SubscriptionStart::From::time) filter.created_from = definition.start.time;
   const bool payloads =
       definition.start.from != SubscriptionStart::From::now && !definition.subscription.wants.members.empty();
-  const Page page{kMaxFanOutEvents, false, before->caught, payloads, kMaxFanOutBytes};
+  const Page page{kMaxFanOutEvents, false, before->catch_up_cursor, payloads, kMaxFanOutBytes};
   const std::vector<Event> events = txn.tables.events(filter, page);
   Ids unoffered;
-  Marks marks = marks_of_offered(txn.tables, events, unoffered);
+  FanOutRecords marks = records_of_fanned_out_events(txn.tables, events, unoffered);
   if (!unoffered.empty()) {  // These go to all subscriptions first. The next call reads the page again.
     (void)fan_out(txn, unoffered);
     return true;
@@ -290,21 +295,21 @@ bool catch_up(Transaction& txn, const Definition& definition) {
   FanOutWriter writer(txn);
   for (const Event& event : events) {
     std::string& mark = marks.at(event.id);
-    if (definition.starts_before(event) && !is_withdrawn(event) && !Recipients(mark).find(definition.id) &&
+    if (definition.start_includes(event) && !is_withdrawn(event) && !Recipients(mark).find(definition.id) &&
         definition.subscription.wants.wants(event))
       writer.add_recipient(definition.id, event, std::move(mark));
   }
   writer.save();
-  SubscriptionProgress& progress = txn.change_progress(definition.id);
+  SubscriptionProgress& progress = txn.edit_progress(definition.id);
   const bool more = is_full(page, events);
-  progress.caught = more ? std::optional(events.back().id) : std::nullopt;
+  progress.catch_up_cursor = more ? std::optional(events.back().id) : std::nullopt;
   if (!more) progress.catch_up_to.reset();
   return more;
 }
 
 std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition, std::vector<Event> events) {
   // They were read before the lock was taken, so upkeep may have removed some.
-  const Ids ids = ids_in(events_among(txn.tables, {}, ids_in(events), false));
+  const Ids ids = event_ids_of(read_events_by_ids(txn.tables, {}, event_ids_of(events), false));
   const std::unordered_set<Id> remaining(ids.begin(), ids.end());
   std::erase_if(events, [&](const Event& event) { return !remaining.contains(event.id); });
   const Ids queued = txn.tables.queued_among(definition.id, ids);
@@ -312,10 +317,10 @@ std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition
   std::vector<Held> dead = txn.tables.held_among(definition.id, ids);
   for (const Held& one : dead) unfinished.insert(one.event);
   std::erase_if(dead, [](const Held& one) { return !one.dead; });
-  Queue(txn, definition.id).revive(dead);
+  Queue(txn, definition.id).retry_now(dead);
   Ids unoffered;
-  Marks marks = marks_of_offered(txn.tables, events, unoffered);
-  note_changed(txn, unoffered);
+  FanOutRecords marks = records_of_fanned_out_events(txn.tables, events, unoffered);
+  enqueue_changed(txn, unoffered);
   FanOutWriter writer(txn);
   std::size_t count = 0;
   for (const Event& event : events) {

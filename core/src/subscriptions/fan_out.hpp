@@ -23,7 +23,7 @@ namespace waybill::subscribed {
 /// return, `found` has the ids that are left for the next call. Returns true when there may be more to do.
 bool fan_out(Transaction& txn, Ids& found);
 /// Adds events to the stored list of changed events, so that the next fan_out() looks at them.
-void note_changed(Transaction& txn, Ids events);
+void enqueue_changed(Transaction& txn, Ids events);
 
 /// Queues some of the existing events for a new subscription. Returns true when there are more.
 bool catch_up(Transaction& txn, const Definition& definition);

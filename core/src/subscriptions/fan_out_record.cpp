@@ -17,7 +17,7 @@ constexpr std::size_t kFingerprintBytes = kMarkPrefixBytes - 1;
 }  // namespace
 
 // The fingerprint has only letters, because earlier releases look for digits in a mark and skip everything else.
-std::string new_mark(const Event& event, bool with_time) {
+std::string new_fan_out_record(const Event& event, bool with_time) {
   constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   const auto time = static_cast<std::uint64_t>(with_time ? event.create_time.time_since_epoch().count() : 0);
   std::uint64_t hash = hash_of({event.event_no, event.aggregate_id, event.event_type}) + time;
@@ -29,19 +29,19 @@ std::string new_mark(const Event& event, bool with_time) {
   return text;
 }
 
-bool is_mark_of(std::string_view mark_text, const Event& event, bool with_time) {
+bool is_fan_out_record_of(std::string_view mark_text, const Event& event, bool with_time) {
   if (mark_text.starts_with(kWithdrawnFlag)) mark_text.remove_prefix(1);
   const bool has_fingerprint = !mark_text.empty() && mark_text.front() > '9';
-  return !has_fingerprint || mark_text.starts_with(new_mark(event, with_time));
+  return !has_fingerprint || mark_text.starts_with(new_fan_out_record(event, with_time));
 }
 
-Marks marks_among(Tables& tables, Tables::IdList events) {
-  Marks marks(events.size());
+FanOutRecords read_fan_out_records(Tables& tables, Tables::IdList events) {
+  FanOutRecords marks(events.size());
   for (Tables::Mark& mark : tables.marks(events)) marks.emplace(mark.event, std::move(mark.takers));
   return marks;
 }
 
-std::optional<Recipients::Entry> Recipients::entry_from(std::size_t place) const {
+std::optional<Recipients::Entry> Recipients::parse_entry_at(std::size_t place) const {
   while (place < text_.size() && (text_[place] < '0' || text_[place] > '9')) ++place;
   Entry entry;
   const char* const behind = std::from_chars(text_.data() + place, text_.data() + text_.size(), entry.subscription).ptr;
@@ -54,8 +54,8 @@ std::optional<Recipients::Entry> Recipients::entry_from(std::size_t place) const
 }
 
 std::optional<Recipients::Entry> Recipients::entry_of(Id subscription) const {
-  std::optional<Entry> entry = entry_from(0);
-  while (entry && entry->subscription != subscription) entry = entry_from(entry->end);
+  std::optional<Entry> entry = parse_entry_at(0);
+  while (entry && entry->subscription != subscription) entry = parse_entry_at(entry->end);
   return entry;
 }
 
@@ -66,14 +66,14 @@ std::optional<Recipients::Fate> Recipients::find(Id subscription) const {
 
 Ids Recipients::all() const {
   Ids ids;
-  for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))
+  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end))
     ids.push_back(entry->subscription);
   return ids;
 }
 
 Ids Recipients::given() const {
   Ids ids;
-  for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end))
+  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end))
     if (text_[entry->fate] == static_cast<char>(Fate::given)) ids.push_back(entry->subscription);
   return ids;
 }
@@ -98,7 +98,7 @@ void Recipients::set(Id subscription, Fate fate, std::string_view reason) {
 Ids Recipients::restore() {
   Ids restored;
   text_.erase(0, text_.find_first_not_of(kWithdrawnFlag));
-  for (std::optional<Entry> entry = entry_from(0); entry; entry = entry_from(entry->end)) {
+  for (std::optional<Entry> entry = parse_entry_at(0); entry; entry = parse_entry_at(entry->end)) {
     if (text_[entry->fate] != static_cast<char>(Fate::withdrawn)) continue;
     text_[entry->fate] = static_cast<char>(Fate::given);
     restored.push_back(entry->subscription);
@@ -113,7 +113,7 @@ namespace waybill {
 bool is_offered(std::string_view mark_text, const Event& event, bool with_time) {
   const bool is_restored =
       mark_text.starts_with(subscribed::kWithdrawnFlag) && event.publish_status != Status::cancelled;
-  return !is_restored && subscribed::is_mark_of(mark_text, event, with_time);
+  return !is_restored && subscribed::is_fan_out_record_of(mark_text, event, with_time);
 }
 
 }  // namespace waybill

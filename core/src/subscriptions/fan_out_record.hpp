@@ -15,13 +15,13 @@ namespace waybill::subscribed {
 
 /// Returns the text of a mark for this event that names no subscription yet. `with_time` says whether the fingerprint
 /// covers the event's create_time; pass ISubscriptionTables::has_fixed_create_time().
-[[nodiscard]] std::string new_mark(const Event& event, bool with_time);
+[[nodiscard]] std::string new_fan_out_record(const Event& event, bool with_time);
 /// Returns whether the mark is this event's, and not that of an earlier event with the same id.
-[[nodiscard]] bool is_mark_of(std::string_view mark_text, const Event& event, bool with_time);
+[[nodiscard]] bool is_fan_out_record_of(std::string_view mark_text, const Event& event, bool with_time);
 
-using Marks = std::unordered_map<Id, std::string>;
+using FanOutRecords = std::unordered_map<Id, std::string>;
 /// Returns the text for each of the events that has a mark.
-[[nodiscard]] Marks marks_among(Tables& tables, Tables::IdList events);
+[[nodiscard]] FanOutRecords read_fan_out_records(Tables& tables, Tables::IdList events);
 
 /// Reads and edits the list of subscriptions in a mark's text. The text must outlive this object.
 class Recipients {
@@ -49,7 +49,7 @@ class Recipients {
     std::size_t fate{0};  ///< The index of the fate's character.
     std::size_t end{0};   ///< The index just after the reason.
   };
-  [[nodiscard]] std::optional<Entry> entry_from(std::size_t place) const;
+  [[nodiscard]] std::optional<Entry> parse_entry_at(std::size_t place) const;
   [[nodiscard]] std::optional<Entry> entry_of(Id subscription) const;
 
   std::string& text_;

@@ -9,7 +9,7 @@
 
 namespace waybill::subscribed {
 
-std::vector<std::string> EventMembers::texts_of(const MemberMatch& member) {
+std::vector<std::string> EventJsonFields::field_values(const MemberMatch& member) {
   if (member.in_headers && !event_.event_headers) return {};
   std::string_view value = member.in_headers ? *event_.event_headers : event_.event_payload;
   for (const std::string& key : member.path) {
@@ -28,12 +28,12 @@ std::vector<std::string> EventMembers::texts_of(const MemberMatch& member) {
   return texts;
 }
 
-bool EventMembers::meets(const MemberMatch& condition) {
-  const std::vector<std::string> texts = texts_of(condition);
+bool EventJsonFields::meets(const MemberMatch& condition) {
+  const std::vector<std::string> texts = field_values(condition);
   return std::any_of(texts.begin(), texts.end(), [&](const auto& text) { return glob_match(condition.glob, text); });
 }
 
-bool EventMembers::meets_all(const std::vector<MemberMatch>& conditions) {
+bool EventJsonFields::meets_all(const std::vector<MemberMatch>& conditions) {
   return std::all_of(conditions.begin(), conditions.end(), [&](const MemberMatch& one) { return meets(one); });
 }
 
@@ -50,12 +50,12 @@ void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
           (rarest == nullptr || uses[condition.to_string()] < uses[rarest->to_string()]))
         rarest = &condition;
     if (rarest == nullptr) {
-      unindexed_.push_back(at);
+      unindexed_definitions_.push_back(at);
       continue;
     }
     const MemberMatch member{rarest->in_headers, rarest->path};
     index_by_member_.try_emplace(member.to_string(), MemberValueIndex{member})
-        .first->second.places[rarest->glob]
+        .first->second.definitions_by_value[rarest->glob]
         .push_back(at);
   }
 }
@@ -69,18 +69,20 @@ const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(const std::
   if (event.topic) event_kind_key_.append(*event.topic);
   const auto [kind, is_new] = matches_by_event_kind_.try_emplace(event_kind_key_);
   if (is_new)
-    for (const std::size_t at : unindexed_)
+    for (const std::size_t at : unindexed_definitions_)
       if (definitions[at].subscription.wants.wants_kind(event)) kind->second.push_back(at);
   return kind->second;
 }
 
 std::vector<std::size_t> FilterIndex::matching(const std::vector<Definition>& definitions, const Event& event) {
-  EventMembers members(event);
+  EventJsonFields members(event);
   DefinitionIndexes found = unindexed_matches(definitions, event);
   for (const auto& [name, listed] : index_by_member_)
-    for (const std::string& text : members.texts_of(listed.member))
-      if (const auto places = listed.places.find(text); places != listed.places.end())
-        std::copy_if(places->second.begin(), places->second.end(), std::back_inserter(found),
+    for (const std::string& text : members.field_values(listed.member))
+      if (const auto definitions_by_value = listed.definitions_by_value.find(text);
+          definitions_by_value != listed.definitions_by_value.end())
+        std::copy_if(definitions_by_value->second.begin(), definitions_by_value->second.end(),
+                     std::back_inserter(found),
                      [&](std::size_t at) { return definitions[at].subscription.wants.wants_kind(event); });
   std::sort(found.begin(), found.end());
   found.erase(std::unique(found.begin(), found.end()), found.end());

@@ -11,12 +11,12 @@ namespace waybill::subscribed {
 
 /// Reads members of one event's payload and headers. Each JSON object is parsed once, however many conditions ask for
 /// it. The event must outlive it.
-class EventMembers {
+class EventJsonFields {
  public:
-  explicit EventMembers(const EventContent& event) : event_(event) {}
+  explicit EventJsonFields(const EventContent& event) : event_(event) {}
 
   /// Returns the texts that a glob on this member is matched against: none, one, or one for each element of an array.
-  [[nodiscard]] std::vector<std::string> texts_of(const MemberMatch& member);
+  [[nodiscard]] std::vector<std::string> field_values(const MemberMatch& member);
   [[nodiscard]] bool meets(const MemberMatch& condition);
   [[nodiscard]] bool meets_all(const std::vector<MemberMatch>& conditions);
 
@@ -42,7 +42,7 @@ class FilterIndex {
   using DefinitionIndexes = std::vector<std::size_t>;
   struct MemberValueIndex {
     MemberMatch member;  ///< Its glob is not used.
-    std::unordered_map<std::string, DefinitionIndexes> places{};
+    std::unordered_map<std::string, DefinitionIndexes> definitions_by_value{};
   };
 
   [[nodiscard]] const DefinitionIndexes& unindexed_matches(const std::vector<Definition>& definitions,
@@ -50,7 +50,7 @@ class FilterIndex {
 
   std::map<std::string, MemberValueIndex> index_by_member_;
   /// The definitions that have no exact condition to be indexed under.
-  DefinitionIndexes unindexed_;
+  DefinitionIndexes unindexed_definitions_;
   std::unordered_map<std::string, DefinitionIndexes> matches_by_event_kind_;
   std::string event_kind_key_;
 };

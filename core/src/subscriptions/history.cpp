@@ -22,11 +22,11 @@ namespace {
 using AttemptResult = DeliveryAttempt::Result;
 
 constexpr std::size_t kMaxAnswerBytes = 200;
-constexpr std::size_t kLongestEntry = 22;  // A distance of 20 digits, and the fingerprint.
-constexpr std::size_t kMostAttemptsShown = 50;
+constexpr std::size_t kMaxEncodedEventBytes = 22;  // A distance of 20 digits, and the fingerprint.
+constexpr std::size_t kMaxAttemptsListedPerEvent = 50;
 
-std::array<char, 2> history_fingerprint(const Event& event, bool with_time) {
-  const auto time = static_cast<std::uint64_t>(with_time ? event.create_time.time_since_epoch().count() : 0);
+std::array<char, 2> history_fingerprint(const Event& event, bool hashes_create_time) {
+  const auto time = static_cast<std::uint64_t>(hashes_create_time ? event.create_time.time_since_epoch().count() : 0);
   const std::uint64_t hash = (hash_of({event.event_no}) ^ time) * 0x9E3779B97F4A7C15U;
   // The 52 characters from `A` to `u` that need no escape in JSON.
   const auto letter = [](std::uint64_t bits) {
@@ -37,7 +37,7 @@ std::array<char, 2> history_fingerprint(const Event& event, bool with_time) {
 }
 
 /// Returns the start of the answer as one line of valid UTF-8, cut between two characters.
-std::string start_of_answer(std::string_view answer) {
+std::string truncated_response_line(std::string_view answer) {
   std::string start(answer.substr(0, kMaxAnswerBytes + 4));
   std::replace_if(
       start.begin(), start.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
@@ -89,7 +89,7 @@ struct HistoryLine {
                        text.substr(bar + 1)};
   }
 
-  [[nodiscard]] DeliveryAttempt attempt_at(std::string_view subscription) const {
+  [[nodiscard]] DeliveryAttempt to_delivery_attempt(std::string_view subscription) const {
     return {std::string(subscription), time, took, result, std::string(answer)};
   }
 
@@ -123,9 +123,9 @@ void for_each_history_line(std::string_view page, Visit visit) {
     if (const auto line = HistoryLine::parse(page.substr(0, end))) visit(*line, page.substr(0, end + 1));
 }
 
-Ids pages_of_ring(std::size_t ring) {
-  Ids numbers(kPagesPerRing);
-  std::iota(numbers.begin(), numbers.end(), static_cast<Id>(ring) * kPagesPerRing);
+Ids page_numbers_of_ring(std::size_t ring) {
+  Ids numbers(kHistoryPagesPerRing);
+  std::iota(numbers.begin(), numbers.end(), static_cast<Id>(ring) * kHistoryPagesPerRing);
   return numbers;
 }
 
@@ -136,7 +136,7 @@ void for_each_history_line(Transaction& txn, Id subscription, Visit visit) {
   const SubscriptionProgress* progress = txn.progress(subscription);
   for (std::size_t ring = 0; progress != nullptr && ring < progress->history.size(); ++ring) {
     for_each_history_line(progress->history[ring].lines, visit);
-    for (const Tables::HistoryPage& page : txn.tables.history_pages(subscription, pages_of_ring(ring)))
+    for (const Tables::HistoryPage& page : txn.tables.history_pages(subscription, page_numbers_of_ring(ring)))
       for_each_history_line(page.text, visit);
   }
 }
@@ -147,8 +147,9 @@ void add_attempts(Transaction& txn, const Definition& definition, const Event& e
   const std::array<char, 2> fingerprint = history_fingerprint(event, txn.tables.has_fixed_create_time());
   std::map<std::int64_t, DeliveryAttempt> by_lease;
   for_each_history_line(txn, definition.id, [&](const HistoryLine& line, std::string_view /*text*/) {
-    if (line.lists_event(event.id, fingerprint)) by_lease[line.lease] = line.attempt_at(definition.subscription.name);
-    if (by_lease.size() > kMostAttemptsShown) by_lease.erase(by_lease.begin());
+    if (line.lists_event(event.id, fingerprint))
+      by_lease[line.lease] = line.to_delivery_attempt(definition.subscription.name);
+    if (by_lease.size() > kMaxAttemptsListedPerEvent) by_lease.erase(by_lease.begin());
   });
   for (auto& [lease, attempt] : by_lease) attempts.push_back(std::move(attempt));
 }
@@ -167,9 +168,9 @@ bool drop_old_lines(std::string& page, Timestamp before, std::optional<Timestamp
 using PagesBySubscription = std::map<Id, std::vector<Tables::HistoryPage>>;
 
 PagesBySubscription pages_in_ring(Tables& tables, const Ids& subscriptions, std::size_t ring) {
-  const Id first = static_cast<Id>(ring) * kPagesPerRing;
+  const Id first = static_cast<Id>(ring) * kHistoryPagesPerRing;
   PagesBySubscription pages;
-  for (auto& [id, page] : tables.history_pages_between(subscriptions, first, first + kPagesPerRing - 1))
+  for (auto& [id, page] : tables.history_pages_between(subscriptions, first, first + kHistoryPagesPerRing - 1))
     pages[id].push_back(std::move(page));
   return pages;
 }
@@ -207,7 +208,8 @@ void erase_old_lines_in_ring(Transaction& txn, Id subscription, HistoryRing& sta
 
 }  // namespace
 
-void BatchHistory::add(const Attempts& attempts, std::span<const Event> events, std::span<const Outcome> outcomes) {
+void BatchHistory::add(const BatchAttemptInfo& attempts, std::span<const Event> events,
+                       std::span<const Outcome> outcomes) {
   std::map<std::pair<Outcome::Kind, std::string_view>, std::vector<const Event*>> alike;
   auto group = alike.end();
   for (std::size_t at = 0; at < events.size(); ++at) {
@@ -219,46 +221,47 @@ void BatchHistory::add(const Attempts& attempts, std::span<const Event> events, 
     if (const auto result = attempt_result(key.first)) add_lines(attempts, *result, key.second, members);
 }
 
-void BatchHistory::add_expired(const Attempts& attempts, std::span<const Event> events) {
+void BatchHistory::add_expired(const BatchAttemptInfo& attempts, std::span<const Event> events) {
   std::vector<const Event*> all;
   all.reserve(events.size());
   for (const Event& event : events) all.push_back(&event);
   add_lines(attempts, AttemptResult::lease_expired, {}, all);
 }
 
-void BatchHistory::add_lines(const Attempts& attempts, AttemptResult result, std::string_view answer,
+void BatchHistory::add_lines(const BatchAttemptInfo& attempts, AttemptResult result, std::string_view answer,
                              std::span<const Event* const> events) {
-  time_ = attempts.time;
+  last_attempt_time_ = attempts.time;
   std::string start;
   for (const std::int64_t number : std::array<std::int64_t, 4>{attempts.lease, attempts.time.time_since_epoch().count(),
                                                                attempts.took.count(), static_cast<int>(result)})
     start.append(std::to_string(number)) += ' ';
-  const std::string end = '|' + start_of_answer(answer) + '\n';
+  const std::string end = '|' + truncated_response_line(answer) + '\n';
   std::array<char, kHistoryPageBytes> line{};
   char* const first = std::copy(start.begin(), start.end(), line.data());
-  const char* const last = line.data() + line.size() - end.size() - kLongestEntry;
+  const char* const last = line.data() + line.size() - end.size() - kMaxEncodedEventBytes;
   while (!events.empty()) {
     char* at = first;
     for (std::uint64_t before = 0; !events.empty() && at <= last; events = events.subspan(1)) {
       const auto id = static_cast<std::uint64_t>(events.front()->id);
-      at = std::to_chars(at, at + kLongestEntry, id - std::exchange(before, id)).ptr;
-      for (const char letter : history_fingerprint(*events.front(), attempts.with_time)) *at++ = letter;
+      at = std::to_chars(at, at + kMaxEncodedEventBytes, id - std::exchange(before, id)).ptr;
+      for (const char letter : history_fingerprint(*events.front(), attempts.hashes_create_time)) *at++ = letter;
     }
-    lines_[result == AttemptResult::delivered ? 0 : 1].emplace_back(line.data(), std::copy(end.begin(), end.end(), at));
+    lines_by_ring_[result == AttemptResult::delivered ? 0 : 1].emplace_back(line.data(),
+                                                                            std::copy(end.begin(), end.end(), at));
   }
 }
 
 void BatchHistory::record(Transaction& txn, Id subscription) const {
   if (!txn.tables.keeps_history()) return;
   std::map<Id, std::string> filled;  // A large batch may go round the ring.
-  for (std::size_t ring = 0; ring < lines_.size(); ++ring) {
-    if (lines_[ring].empty()) continue;
-    HistoryRing& state = txn.change_progress(subscription).history[ring];
-    state.oldest = std::min(time_, state.oldest.value_or(time_));
-    for (const std::string& line : lines_[ring]) {
+  for (std::size_t ring = 0; ring < lines_by_ring_.size(); ++ring) {
+    if (lines_by_ring_[ring].empty()) continue;
+    HistoryRing& state = txn.edit_progress(subscription).history[ring];
+    state.oldest = std::min(last_attempt_time_, state.oldest.value_or(last_attempt_time_));
+    for (const std::string& line : lines_by_ring_[ring]) {
       if (state.lines.size() + line.size() > kHistoryPageBytes) {
-        const Id place = state.next_page & (kPagesPerRing - 1);
-        filled[static_cast<Id>(ring) * kPagesPerRing + place] = std::exchange(state.lines, {});
+        const Id place = state.next_page & (kHistoryPagesPerRing - 1);
+        filled[static_cast<Id>(ring) * kHistoryPagesPerRing + place] = std::exchange(state.lines, {});
         state.next_page = place + 1;
       }
       state.lines += line;
@@ -271,11 +274,12 @@ void BatchHistory::record(Transaction& txn, Id subscription) const {
 }
 
 std::vector<AttemptWithId> attempts_in_history(IEventRepository& store, std::string_view name) {
-  return collect<AttemptWithId>(store, [&](Transaction& txn, std::vector<AttemptWithId>& attempts) {
+  return collect_in_read_txn<AttemptWithId>(store, [&](Transaction& txn, std::vector<AttemptWithId>& attempts) {
     for_each_history_line(txn, txn.catalog.get(name).id, [&](const HistoryLine& line, std::string_view /*text*/) {
       Ids ids;
       line.for_each_event([&](Id id, std::string_view /*letters*/) { return ids.push_back(id), true; });
-      if (!ids.empty()) attempts.emplace_back(RecentAttempt{line.attempt_at(name), {}, ids.size()}, ids.front());
+      if (!ids.empty())
+        attempts.emplace_back(RecentAttempt{line.to_delivery_attempt(name), {}, ids.size()}, ids.front());
     });
   });
 }
@@ -297,7 +301,7 @@ std::map<Id, Timestamp> delivery_times(IEventRepository& store, std::string_view
 
 void erase_history(Tables& tables, Id subscription) {
   for (std::size_t ring = 0; ring < kHistoryRings; ++ring)
-    tables.erase_history_pages(subscription, pages_of_ring(ring));
+    tables.erase_history_pages(subscription, page_numbers_of_ring(ring));
 }
 
 }  // namespace waybill::subscribed
@@ -321,8 +325,8 @@ std::string_view to_string(DeliveryAttempt::Result result) noexcept {
 std::vector<DeliveryAttempt> Subscriptions::history_of(const Event& event) {
   using namespace subscribed;
   if (event.archived) return {};
-  return collect<DeliveryAttempt>(store_, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
-    Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
+  return collect_in_read_txn<DeliveryAttempt>(store_, [&](Transaction& txn, std::vector<DeliveryAttempt>& attempts) {
+    FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event.id, 1));
     for (const Definition& one : txn.catalog.all())
       if (Recipients(marks[event.id]).find(one.id)) add_attempts(txn, one, event, attempts);
   });
@@ -349,7 +353,7 @@ void Subscriptions::forget_history(Timestamp before) {
         PagesBySubscription pages = pages_in_ring(txn.tables, part, ring);
         for (const Id id : part)
           if (txn.progress(id) != nullptr)
-            erase_old_lines_in_ring(txn, id, txn.change_progress(id).history[ring], std::move(pages[id]), before);
+            erase_old_lines_in_ring(txn, id, txn.edit_progress(id).history[ring], std::move(pages[id]), before);
       });
     }
 }

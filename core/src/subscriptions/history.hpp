@@ -14,32 +14,32 @@ namespace waybill::subscribed {
 
 /// SQLite keeps a row of this size within its page; a longer one would take a page of its own.
 inline constexpr std::size_t kHistoryPageBytes = 900;
-inline constexpr Id kPagesPerRing = 256;  ///< The number must be a power of two.
+inline constexpr Id kHistoryPagesPerRing = 256;  ///< The number must be a power of two.
 
 /// Collects the lines for the attempts of one batch. It uses no store, so the delivering thread can fill it.
 class BatchHistory {
  public:
-  struct Attempts {
+  struct BatchAttemptInfo {
     /// BatchLease::version, which puts attempts in order even if the clock is set back.
     std::int64_t lease{0};
     Timestamp time{};
     Duration took{0};
-    bool with_time{false};  ///< ISubscriptionTables::has_fixed_create_time()
+    bool hashes_create_time{false};  ///< ISubscriptionTables::has_fixed_create_time()
   };
 
   /// `outcomes` are those of the events. One that was not attempted is left out.
-  void add(const Attempts& attempts, std::span<const Event> events, std::span<const Outcome> outcomes);
+  void add(const BatchAttemptInfo& attempts, std::span<const Event> events, std::span<const Outcome> outcomes);
   /// Adds the events of a batch whose lease has run out.
-  void add_expired(const Attempts& attempts, std::span<const Event> events);
+  void add_expired(const BatchAttemptInfo& attempts, std::span<const Event> events);
   /// Appends the lines to the subscription's history. If a ring is full, its oldest pages are overwritten.
   void record(Transaction& txn, Id subscription) const;
 
  private:
-  void add_lines(const Attempts& attempts, DeliveryAttempt::Result result, std::string_view answer,
+  void add_lines(const BatchAttemptInfo& attempts, DeliveryAttempt::Result result, std::string_view answer,
                  std::span<const Event* const> events);
 
-  std::array<std::vector<std::string>, kHistoryRings> lines_;
-  Timestamp time_{};
+  std::array<std::vector<std::string>, kHistoryRings> lines_by_ring_;
+  Timestamp last_attempt_time_{};
 };
 
 /// An attempt, and the id of the first event in it.

@@ -19,7 +19,7 @@ constexpr std::size_t kMaxBlockersQueried = 50;
 
 SubscriptionStats stats_without_backlog(const Definition& definition, const SubscriptionProgress& progress,
                                         Timestamp now) {
-  const BatchLease* const lease = progress.first_lease(now);
+  const BatchLease* const lease = progress.earliest_ending_lease(now);
   return {.subscription = definition.subscription,
           .created = definition.created,
           .delivered = progress.delivered,
@@ -35,8 +35,9 @@ SubscriptionStats stats_without_backlog(const Definition& definition, const Subs
           .success_percent = progress.success_percent,
           .failing_endpoint = progress.failing_endpoint,
           .endpoints_paused = progress.endpoints_paused,
-          .endpoints = std::vector(std::min<std::size_t>(progress.endpoints_paused, 1), progress.first_paused),
-          .limits = std::vector(std::min<std::size_t>(progress.first_limit.value, 1), progress.first_limit)};
+          .endpoints = std::vector(std::min<std::size_t>(progress.endpoints_paused, 1), progress.first_paused_endpoint),
+          .limits = std::vector(std::min<std::size_t>(progress.first_endpoint_limit.value, 1),
+                                progress.first_endpoint_limit)};
 }
 
 void add_outage(const std::vector<Outage>& paused, SubscriptionStats& one) {
@@ -51,7 +52,7 @@ std::optional<Event> find_blocker(Transaction& txn, const Definition& definition
   for (const DeadHead dead : {DeadHead::skip, DeadHead::block})
     for (const Held& head : txn.tables.held_of(definition.id, waiting.aggregate, dead, 1)) {
       if (is_behind_another(head) || !txn.tables.is_before(head.event, waiting.event)) continue;
-      std::vector<Event> events = events_among(txn.tables, {}, std::span(&head.event, 1), false);
+      std::vector<Event> events = read_events_by_ids(txn.tables, {}, std::span(&head.event, 1), false);
       if (events.empty()) continue;
       overlay_delivery_state(events.front(), delivery_of(head, txn.progress(definition.id)), definition.subscription);
       return std::move(events.front());
@@ -72,21 +73,22 @@ std::vector<Held> find_blocked_in_large_backlog(Transaction& txn, Id subscriptio
 }
 
 // Adds the ids of those events that some subscription has yet to receive.
-void add_undelivered(Transaction& txn, std::span<const Event> events, Ids& owed) {
+void add_undelivered_event_ids(Transaction& txn, std::span<const Event> events, Ids& owed) {
   using State = Delivery::State;
   Ids ids;
   for (const Event& event : events) ids.push_back(event.id);
-  Marks marks = marks_among(txn.tables, ids);
-  const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
+  FanOutRecords marks = read_fan_out_records(txn.tables, ids);
+  const std::map<Id, Timestamp> subscriptions_with_backlog = txn.subscriptions_with_backlog();
   const bool with_time = txn.tables.has_fixed_create_time();
   const bool are_offered = std::all_of(events.begin(), events.end(), [&](const Event& event) {
     const auto mark = marks.find(event.id);
     return mark != marks.end() && is_offered(mark->second, event, with_time);
   });
   for (const Definition* one : possible_recipients(txn, events, marks)) {
-    const bool is_idle = !with_deliveries.contains(one->id) && one->start.from == SubscriptionStart::From::now;
+    const bool is_idle =
+        !subscriptions_with_backlog.contains(one->id) && one->start.from == SubscriptionStart::From::now;
     if (are_offered && is_idle) continue;
-    for (const auto& [event, delivery] : deliveries_among(txn, *one, events, marks))
+    for (const auto& [event, delivery] : deliveries_for_events(txn, *one, events, marks))
       if (delivery.state != State::delivered && delivery.state != State::cancelled && delivery.state != State::expired)
         owed.push_back(event);
   }
@@ -105,19 +107,21 @@ std::set<Id> ids_with_held_deliveries(Transaction& txn) {
 
 }  // namespace
 
-std::vector<Condition> inspect_subscriptions(IEventRepository& store, const Event* event) {
-  auto all = collect<Condition>(store, [&](Transaction& txn, std::vector<Condition>& found) {
+std::vector<SubscriptionHealth> inspect_subscriptions(IEventRepository& store, const Event* event) {
+  auto all = collect_in_read_txn<SubscriptionHealth>(store, [&](Transaction& txn,
+                                                                std::vector<SubscriptionHealth>& found) {
     txn.load_all_progress();
     std::set<Id> may_wait = ids_with_held_deliveries(txn);
     if (event != nullptr) {
-      Marks marks = marks_among(txn.tables, std::span(&event->id, 1));
+      FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event->id, 1));
       std::erase_if(may_wait, [&](Id id) { return !Recipients(marks[event->id]).find(id); });
     }
     for (const Definition& one : txn.catalog.all()) {
       const SubscriptionProgress* progress = txn.progress(one.id);
       if (progress == nullptr) continue;
-      Condition& condition = found.emplace_back(Condition{stats_without_backlog(one, *progress, txn.now)});
-      if (const BatchLease* lease = progress->first_lease(txn.now)) condition.lease = *lease;
+      SubscriptionHealth& condition =
+          found.emplace_back(SubscriptionHealth{stats_without_backlog(one, *progress, txn.now)});
+      if (const BatchLease* lease = progress->earliest_ending_lease(txn.now)) condition.lease = *lease;
       if (!may_wait.contains(one.id)) continue;
       if (one.subscription.order.value_or(txn.head.ordered ? Ordering::aggregate : Ordering::none) == Ordering::none)
         continue;
@@ -133,28 +137,29 @@ std::vector<Condition> inspect_subscriptions(IEventRepository& store, const Even
   });
   if (all.empty()) return all;
   const std::vector<Outage> paused = paused_destinations(store);
-  for (Condition& one : all) add_outage(paused, one.stats);
+  for (SubscriptionHealth& one : all) add_outage(paused, one.stats);
   return all;
 }
 
 std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name) {
-  using Taken = std::pair<Id, std::string>;
-  const std::vector<Taken> taken = collect<Taken>(store, [&](Transaction& txn, std::vector<Taken>& found) {
-    if (name.empty()) txn.load_all_progress();
-    for (const Definition& one : txn.catalog.all()) {
-      const SubscriptionProgress* progress =
-          name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
-      if (progress == nullptr) continue;
-      for (const BatchLease& lease : progress->leases)
-        if (lease.time.holds_at(txn.now))
-          for (const Id event : lease.batch) found.emplace_back(event, one.subscription.name);
-    }
-  });
+  using LeasedDelivery = std::pair<Id, std::string>;
+  const std::vector<LeasedDelivery> taken =
+      collect_in_read_txn<LeasedDelivery>(store, [&](Transaction& txn, std::vector<LeasedDelivery>& found) {
+        if (name.empty()) txn.load_all_progress();
+        for (const Definition& one : txn.catalog.all()) {
+          const SubscriptionProgress* progress =
+              name.empty() || name == one.subscription.name ? txn.progress(one.id) : nullptr;
+          if (progress == nullptr) continue;
+          for (const BatchLease& lease : progress->leases)
+            if (lease.time.holds_at(txn.now))
+              for (const Id event : lease.batch) found.emplace_back(event, one.subscription.name);
+        }
+      });
   return {taken.begin(), taken.end()};
 }
 
 std::vector<std::string> names_with_held_deliveries(IEventRepository& store) {
-  return collect<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
+  return collect_in_read_txn<std::string>(store, [](Transaction& txn, std::vector<std::string>& names) {
     const std::set<Id> ids = ids_with_held_deliveries(txn);
     for (const Definition& one : txn.catalog.all())
       if (ids.contains(one.id)) names.push_back(one.subscription.name);
@@ -170,9 +175,10 @@ std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<
   std::set<Id> owed;
   if (events.empty() || notes::kSubscriptions.read(store).empty()) return owed;
   if constexpr (kWithSubscriptions) {
-    for (; !events.empty(); events = events.subspan(std::min(kRowsAtOnce, events.size()))) {
-      const auto part = events.first(std::min(kRowsAtOnce, events.size()));
-      const Ids ids = collect<Id>(store, [&](Transaction& txn, Ids& found) { add_undelivered(txn, part, found); });
+    for (; !events.empty(); events = events.subspan(std::min(kDeliveriesPerTxn, events.size()))) {
+      const auto part = events.first(std::min(kDeliveriesPerTxn, events.size()));
+      const Ids ids = collect_in_read_txn<Id>(
+          store, [&](Transaction& txn, Ids& found) { add_undelivered_event_ids(txn, part, found); });
       owed.insert(ids.begin(), ids.end());
     }
   } else {
@@ -183,35 +189,37 @@ std::set<std::int64_t> owed_to_subscriptions(IEventRepository& store, std::span<
 
 std::vector<SubscriptionStats> Subscriptions::stats() {
   using namespace subscribed;
-  auto all = collect<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
-    const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn);
-    std::map<Id, Tables::Counts> stored;
-    for (const auto& counts : txn.tables.counts()) stored.insert(counts);
-    txn.load_all_progress();
-    for (const Definition& one : txn.catalog.all()) {
-      Tables::Counts counts = stored[one.id];
-      if (const auto more = coming.find(one.id); more != coming.end()) {
-        counts.waiting += more->second.waiting;
-        if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))
-          counts.oldest = more->second.oldest;
-      }
-      // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
-      if (counts.oldest && *counts.oldest < kEarliestSetClock)
-        counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
-      const SubscriptionProgress* progress = txn.progress(one.id);
-      if (progress == nullptr) continue;
-      SubscriptionStats& stats = found.emplace_back(stats_without_backlog(one, *progress, txn.now));
-      stats.waiting = counts.waiting;
-      stats.retrying = counts.retrying;
-      stats.dead = counts.dead;
-      stats.oldest = counts.oldest;
-      if (counts.waiting + counts.retrying > 0) continue;
-      // With nothing left to send, no probe will ever show that the destination is back, so don't report it as down.
-      stats.down_since.reset();
-      stats.endpoints_paused = 0;
-      stats.endpoints.clear();
-    }
-  });
+  auto all =
+      collect_in_read_txn<SubscriptionStats>(store_, [](Transaction& txn, std::vector<SubscriptionStats>& found) {
+        const std::map<Id, Tables::Counts> coming = count_awaiting_fan_out(txn);
+        std::map<Id, Tables::Counts> stored;
+        for (const auto& counts : txn.tables.counts()) stored.insert(counts);
+        txn.load_all_progress();
+        for (const Definition& one : txn.catalog.all()) {
+          Tables::Counts counts = stored[one.id];
+          if (const auto more = coming.find(one.id); more != coming.end()) {
+            counts.waiting += more->second.waiting;
+            if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))
+              counts.oldest = more->second.oldest;
+          }
+          // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
+          if (counts.oldest && *counts.oldest < kEarliestSetClock)
+            counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
+          const SubscriptionProgress* progress = txn.progress(one.id);
+          if (progress == nullptr) continue;
+          SubscriptionStats& stats = found.emplace_back(stats_without_backlog(one, *progress, txn.now));
+          stats.waiting = counts.waiting;
+          stats.retrying = counts.retrying;
+          stats.dead = counts.dead;
+          stats.oldest = counts.oldest;
+          if (counts.waiting + counts.retrying > 0) continue;
+          // With nothing left to send, no probe will ever show that the destination is back, so don't report it as
+          // down.
+          stats.down_since.reset();
+          stats.endpoints_paused = 0;
+          stats.endpoints.clear();
+        }
+      });
   if (all.empty()) return all;
   const std::vector<Outage> paused = paused_destinations(store_);
   for (SubscriptionStats& one : all) add_outage(paused, one);

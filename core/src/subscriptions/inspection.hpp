@@ -7,7 +7,7 @@
 namespace waybill::subscribed {
 
 /// Describes a subscription without counting its deliveries, so the statistics' backlog is 0.
-struct Condition {
+struct SubscriptionHealth {
   SubscriptionStats stats{};
   BatchLease lease{};  ///< The lease is that of `stats.served_by`.
   /// How many deliveries, in a sample of the held ones, wait for an earlier delivery of their aggregate. The first of
@@ -18,7 +18,8 @@ struct Condition {
 };
 
 /// Returns the conditions sorted by name. With an `event`, `blocker` is the one that this event's delivery waits for.
-[[nodiscard]] std::vector<Condition> inspect_subscriptions(IEventRepository& store, const Event* event = nullptr);
+[[nodiscard]] std::vector<SubscriptionHealth> inspect_subscriptions(IEventRepository& store,
+                                                                    const Event* event = nullptr);
 /// Returns the ids of the events that relays have leased for this subscription, or for any subscription if `name` is
 /// empty. Each id maps to the name of one such subscription.
 [[nodiscard]] std::map<Id, std::string> taken_deliveries(IEventRepository& store, std::string_view name);

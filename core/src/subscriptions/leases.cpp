@@ -17,9 +17,9 @@ namespace {
 
 // These limits keep a transaction short. They bound the leases with failures that it settles, the queue rows that it
 // reads, and the bytes that it claims.
-constexpr std::size_t kMaxSeparateSettlements = 32;
-constexpr std::size_t kMostRowsRead = 32'000;
-constexpr std::size_t kMostBytesClaimed = 32U << 20;
+constexpr std::size_t kMaxUnbatchedSettlements = 32;
+constexpr std::size_t kMaxRowsReadPerTxn = 32'000;
+constexpr std::size_t kMaxClaimedBytesPerTxn = 32U << 20;
 /// All leases on a subscription together list at most this many deliveries, since they must fit into its state.
 constexpr std::size_t kMaxLeasedDeliveries = 10'000;
 
@@ -60,7 +60,7 @@ void erase_settled(Claim& claim, const std::unordered_set<Id>& settled) {
 }
 
 /// Adds the rows of an earlier claim, in the store's order.
-void merge_into(Claim& claim, Claim earlier, Tables& tables) {
+void merge_earlier_claim(Claim& claim, Claim earlier, Tables& tables) {
   if (earlier.rows.empty()) return;
   const std::vector<Held> rows = std::exchange(claim.rows, {});
   const std::vector<bool> held = std::exchange(claim.held, {});
@@ -80,16 +80,16 @@ void copy_destination_state(SubscriptionProgress& progress, const DestinationSta
   progress.endpoints_paused = state.endpoints_paused;
   const auto first = std::min_element(state.endpoints.begin(), state.endpoints.end(),
                                       [](const auto& a, const auto& b) { return a.since < b.since; });
-  progress.first_paused = first != state.endpoints.end() ? *first : PausedEndpoint{};
-  progress.first_paused.error = clip_reason(progress.first_paused.error);
-  progress.first_limit = state.limits.empty() ? EndpointLimit{} : state.limits.front();
+  progress.first_paused_endpoint = first != state.endpoints.end() ? *first : PausedEndpoint{};
+  progress.first_paused_endpoint.error = clip_reason(progress.first_paused_endpoint.error);
+  progress.first_endpoint_limit = state.limits.empty() ? EndpointLimit{} : state.limits.front();
   if (state.success_percent) progress.success_percent = state.success_percent;
   if (state.last_error_time <= progress.error_time) return;
   progress.error = clip_reason(state.last_error);
   progress.error_time = state.last_error_time;
 }
 
-bool needs_own_statements(const OpenLease& lease) {
+bool needs_unbatched_settlement(const OpenLease& lease) {
   const auto is_success = [](const Settlement& one) { return one.command == Command::succeed; };
   return !std::all_of(lease.done.settlements.begin(), lease.done.settlements.end(), is_success) ||
          std::find(lease.claim.held.begin(), lease.claim.held.end(), true) != lease.claim.held.end();
@@ -98,8 +98,8 @@ bool needs_own_statements(const OpenLease& lease) {
 }  // namespace
 
 /// One subscription's claim, from the gate's admission to the lease.
-struct Leases::Plan {
-  Ready ready;
+struct Leases::ClaimPlan {
+  DueSubscription ready;
   std::shared_ptr<OpenLease> open;  ///< The lease that goes on, if any.
   std::shared_ptr<Dispatcher> dispatcher;
   ClaimRequest request;
@@ -110,18 +110,18 @@ struct Leases::Plan {
   Queue queue;
   /// When the first lease of another relay ends. The subscription must be checked then, since nothing announces that
   /// the lease's deliveries are free.
-  Timestamp others_until{Worker::kNoWork};
-  std::optional<Queue::Choice> choice{};  ///< Without one, the subscription is left to the next transaction.
+  Timestamp other_lease_ends_at{Worker::kNoWork};
+  std::optional<Queue::CandidateSet> choice{};  ///< Without one, the subscription is left to the next transaction.
 };
 
-LeaseChange& Leases::change_of(const std::shared_ptr<OpenLease>& lease) {
+LeaseChange& Leases::pending_change_of(const std::shared_ptr<OpenLease>& lease) {
   const auto [found, is_new] = exchange_outcome_.changes.try_emplace(lease->subscription);
   if (is_new)
     found->second = {lease,
                      lease->version,
                      lease->claim,
                      {},
-                     !holds(txn_.progress(lease->subscription), *lease, options_.claim.owner)};
+                     !is_lease_still_stored(txn_.progress(lease->subscription), *lease, options_.claim.owner)};
   return found->second;
 }
 
@@ -129,28 +129,29 @@ void Leases::settle(bool all) {
   std::size_t separate_count = 0;
   for (const auto& [id, lease] : open_leases_)
     if (!lease->done.settlements.empty() &&
-        (all || !needs_own_statements(*lease) || ++separate_count <= kMaxSeparateSettlements))
+        (all || !needs_unbatched_settlement(*lease) || ++separate_count <= kMaxUnbatchedSettlements))
       exchange_outcome_.settled.insert(id);
   txn_.load_progress({exchange_outcome_.settled.begin(), exchange_outcome_.settled.end()});
   Tables::BySubscription<Id> arrived;
-  for (const Id id : exchange_outcome_.settled) settle_one(open_leases_.at(id), arrived);
+  for (const Id id : exchange_outcome_.settled) settle_lease(open_leases_.at(id), arrived);
   txn_.tables.dequeue_all(arrived);
 }
 
-void Leases::settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived) {
+void Leases::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived) {
   const Id id = lease->subscription;
   std::unordered_set<Id> ended;
   for (const Settlement& one : lease->done.settlements) ended.insert(one.token.id);
-  LeaseChange& change = change_of(lease);
+  LeaseChange& change = pending_change_of(lease);
   erase_settled(change.claim, ended);
   if (change.is_lost) {
     if (txn_.progress(id) != nullptr) exchange_outcome_.fenced.push_back(lease.get());
     return;
   }
-  SubscriptionProgress& progress = txn_.change_progress(id);
-  BatchLease& stored = progress.change_lease(options_.claim.owner);
-  const Queue::Settled settled = Queue(txn_, id).settle(lease->claim, stored.batch, lease->done.settlements);
-  for (const std::size_t place : settled.died) exchange_outcome_.died.emplace_back(lease.get(), place);
+  SubscriptionProgress& progress = txn_.edit_progress(id);
+  BatchLease& stored = progress.find_or_add_lease(options_.claim.owner);
+  const Queue::SettleResult settled = Queue(txn_, id).settle(lease->claim, stored.batch, lease->done.settlements);
+  for (const std::size_t place : settled.dead_lettered)
+    exchange_outcome_.dead_lettered.emplace_back(lease.get(), place);
   for (const Id event : settled.to_dequeue) arrived.emplace_back(id, event);
   lease->history.record(txn_, id);
   copy_destination_state(progress, lease->dispatcher->routes().front().gate->state());
@@ -160,11 +161,12 @@ void Leases::settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubsc
   change.version = stored.version = ++progress.version;
 }
 
-void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlots slots, Timestamp unstepped) {
+void Leases::claim(std::span<const DueSubscription> ready, std::size_t threads, SharedSlots slots,
+                   Timestamp unstepped) {
   bool uses_loop = false;  // All subscriptions of the SenderLoop take one thread together.
   // A claim may bring nothing, so a thread that one round had reserved may be free for the next.
   for (std::size_t rows = 0;
-       !ready.empty() && threads > 0 && rows < kMostRowsRead && claimed_bytes_ < kMostBytesClaimed;) {
+       !ready.empty() && threads > 0 && rows < kMaxRowsReadPerTxn && claimed_bytes_ < kMaxClaimedBytesPerTxn;) {
     std::size_t count = 0;
     bool reserves_loop = uses_loop;
     for (std::size_t reserved = 0; count < ready.size(); ++count) {
@@ -172,12 +174,12 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
       if (!(shares && std::exchange(reserves_loop, true)) && ++reserved > threads) break;
     }
     Ids ids;
-    for (const Ready& one : ready.first(count)) ids.push_back(one.id);
+    for (const DueSubscription& one : ready.first(count)) ids.push_back(one.id);
     txn_.load_progress(std::move(ids));
-    std::vector<Plan> plans;
+    std::vector<ClaimPlan> plans;
     plans.reserve(count);
     for (auto one = ready.begin(); one != ready.begin() + static_cast<std::ptrdiff_t>(count); ++one) {
-      if (rows >= kMostRowsRead) break;
+      if (rows >= kMaxRowsReadPerTxn) break;
       const std::size_t planned = plans.size();
       if (prepare_claim(*one, unstepped)) admit(*one, plans);
       if (plans.size() > planned) rows += plans.back().under_way.rows_to_read_for(plans.back().request.limit);
@@ -185,7 +187,7 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
     ready = ready.subspan(count);
     exclude_other_relays_deliveries(plans);
     choose(plans, slots);
-    for (Plan& plan : plans)
+    for (ClaimPlan& plan : plans)
       if (take(plan) && !(plan.ready.worker->shares_thread() && std::exchange(uses_loop, true)))
         threads -= std::min<std::size_t>(threads, 1);
   }
@@ -193,72 +195,72 @@ void Leases::claim(std::span<const Ready> ready, std::size_t threads, SharedSlot
 
 // Recovers the expired leases of other relays, and continues a new subscription's catching up. Returns whether
 // deliveries can be claimed for the subscription now.
-bool Leases::prepare_claim(const Ready& one, Timestamp unstepped) {
+bool Leases::prepare_claim(const DueSubscription& one, Timestamp unstepped) {
   const SubscriptionProgress* known = txn_.progress(one.id);
   if (known == nullptr) {  // Its row was deleted by hand, which changes no revision.
-    exchange_outcome_.work_at.emplace_back(one.id, Worker::kNoWork);
+    exchange_outcome_.next_work_at.emplace_back(one.id, Worker::kNoWork);
     return false;
   }
   const auto is_others = [&](const BatchLease& lease) { return lease.owner != options_.claim.owner; };
   if (std::any_of(known->leases.begin(), known->leases.end(), is_others)) {
-    correct_leases(txn_, one.id, unstepped);
+    correct_leases_for_clock(txn_, one.id, unstepped);
     for (const BatchLease& lease : std::vector(known->leases)) {
       if (!is_others(lease)) continue;
       if (!lease.time.holds_at(txn_.now)) {
-        one.worker->needs_separate_statements = true;
-        if (++separate_claims_ > kMaxSeparateClaims) return false;
+        one.worker->needs_unbatched_claim = true;
+        if (++unbatched_claim_count_ > kMaxUnbatchedClaims) return false;
         recover_expired_lease(one, lease);
       } else if (lease.is_exclusive) {
-        exchange_outcome_.work_at.emplace_back(one.id, lease.time.until);
+        exchange_outcome_.next_work_at.emplace_back(one.id, lease.time.until);
         return false;
       }
     }
   }
   if (!known->catch_up_to) return true;
-  one.worker->last_served = txn_.head.turn;
+  one.worker->last_claim_turn = txn_.head.turn;
   return !catch_up(txn_, txn_.catalog.get(one.worker->subscription().name));
 }
 
 // Ends another relay's expired lease. As on a route, each delivery in it spends an attempt.
-void Leases::recover_expired_lease(const Ready& one, const BatchLease& expired) {
+void Leases::recover_expired_lease(const DueSubscription& one, const BatchLease& expired) {
   OpenLease& lease = *exchange_outcome_.recovered.emplace_back(new_lease(one.id, one.worker->dispatcher(txn_.now)));
   Queue queue(txn_, one.id);
-  lease.claim = queue.claim_of(expired.batch, one.worker->subscription());
+  lease.claim = queue.rebuild_claim(expired.batch, one.worker->subscription());
   for (const Event& event : lease.claim.events)
     lease.dispatcher->expire({token_of(event), event.event_type, event.retry_count, event.max_retry_count,
                               event.publish_channel, event.topic},
                              txn_.now, lease.done);
-  for (const std::size_t place : queue.settle(lease.claim, expired.batch, lease.done.settlements).died)
-    exchange_outcome_.died.emplace_back(&lease, place);
+  for (const std::size_t place : queue.settle(lease.claim, expired.batch, lease.done.settlements).dead_lettered)
+    exchange_outcome_.dead_lettered.emplace_back(&lease, place);
   lease.history.add_expired({expired.version, txn_.now, {}, txn_.tables.has_fixed_create_time()}, lease.claim.events);
   lease.history.record(txn_, one.id);
-  txn_.change_progress(one.id).end_lease(expired.owner);
+  txn_.edit_progress(one.id).end_lease(expired.owner);
 }
 
 // Adds a plan if the subscription's gate and window take events now.
-void Leases::admit(const Ready& one, std::vector<Plan>& plans) {
+void Leases::admit(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
   Worker& worker = *one.worker;
   const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
   const auto found = open_leases_.find(one.id);
   // If this relay has a lease in the store but no deliveries for it, the answer to its COMMIT was lost.
-  const bool goes_on = found != open_leases_.end() && !change_of(found->second).claim.rows.empty();
+  const bool goes_on = found != open_leases_.end() && !pending_change_of(found->second).claim.rows.empty();
   const std::shared_ptr<OpenLease> open = goes_on ? found->second : nullptr;
-  if (open && (change_of(open).is_lost || open->dispatcher != dispatcher)) return;
+  if (open && (pending_change_of(open).is_lost || open->dispatcher != dispatcher)) return;
   std::size_t leased = 0;
-  Timestamp others_until = Worker::kNoWork;
+  Timestamp other_lease_ends_at = Worker::kNoWork;
   for (const BatchLease& lease : txn_.progress(one.id)->leases) {
     if (lease.owner == options_.claim.owner) continue;
     leased += lease.batch.size() + lease.given_up.size();
-    others_until = std::min(others_until, lease.time.until);
+    other_lease_ends_at = std::min(other_lease_ends_at, lease.time.until);
   }
   ClaimRequest request = dispatcher->options().claim;
-  if (leased > 0) leased += open ? change_of(open).claim.rows.size() : 0;
+  if (leased > 0) leased += open ? pending_change_of(open).claim.rows.size() : 0;
   if (leased > 0)
     request.limit = std::min(request.limit, kMaxLeasedDeliveries - std::min(kMaxLeasedDeliveries, leased));
   Dispatcher::Passes passes = dispatcher->admit(request, txn_.now);
   // The gate may admit nothing although its next_time() has come. Without a pause, each step would write in vain.
   if (request.limit == 0) {
-    exchange_outcome_.work_at.emplace_back(one.id, txn_.now + kRecheckDuringProbe);
+    exchange_outcome_.next_work_at.emplace_back(one.id, txn_.now + kRecheckDuringProbe);
     return;
   }
   const std::size_t most = request.limit;
@@ -266,49 +268,50 @@ void Leases::admit(const Ready& one, std::vector<Plan>& plans) {
   if (worker.examines_full_batch) request.limit = dispatcher->options().claim.limit;
   InFlightDeliveries under_way(request.ordering, worker.aggregates);
   if (open)
-    for (const Held& row : change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
+    for (const Held& row : pending_change_of(open).claim.rows) under_way.add(row.event, row.aggregate);
   plans.push_back({one, open, dispatcher, std::move(request), std::move(passes), most, std::move(under_way),
-                   Queue(txn_, one.id), others_until});
+                   Queue(txn_, one.id), other_lease_ends_at});
 }
 
 // Tells each plan which deliveries other relays have in flight. A lease names only events, so their aggregates must be
 // read.
-void Leases::exclude_other_relays_deliveries(std::vector<Plan>& plans) {
+void Leases::exclude_other_relays_deliveries(std::vector<ClaimPlan>& plans) {
   Ids events;
-  std::vector<Plan*> plan_of;
-  for (Plan& plan : plans)
+  std::vector<ClaimPlan*> plan_of;
+  for (ClaimPlan& plan : plans)
     for (const BatchLease& lease : txn_.progress(plan.ready.id)->leases) {
       if (lease.owner == options_.claim.owner) continue;
       for (const Ids* listed : {&lease.batch, &lease.given_up})
         events.insert(events.end(), listed->begin(), listed->end());
       plan_of.resize(events.size(), &plan);
     }
-  EventCache without_payloads(txn_.tables, EventCache::Reads::events);
+  EventCache without_payloads(txn_.tables, EventCache::ReadMode::events);
   const std::vector<const Event*> read = without_payloads.read(events, 0);
   for (std::size_t at = 0; at < read.size(); ++at)
-    plan_of[at]->under_way.add(events[at], read[at] != nullptr ? std::optional(aggregate_of(*read[at])) : std::nullopt);
+    plan_of[at]->under_way.add(events[at],
+                               read[at] != nullptr ? std::optional(aggregate_key(*read[at])) : std::nullopt);
 }
 
 // Picks the candidates of all plans, and reads the events of the small claims together, to save a round trip for each.
-void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
+void Leases::choose(std::vector<ClaimPlan>& plans, SharedSlots& slots) {
   // A claim with more candidates reads their events by itself, and no more bytes than it can take.
   constexpr std::size_t kFewCandidates = 32;
   constexpr std::size_t kMostBytesAhead = 8U << 20;
   Tables::BySubscription<std::size_t> limits;
-  for (const Plan& plan : plans)
+  for (const ClaimPlan& plan : plans)
     limits.emplace_back(plan.ready.id, plan.under_way.rows_to_read_for(plan.request.limit));
   std::vector<Tables::Front> fronts = txn_.tables.fronts(limits);
   Ids ahead;
   for (std::size_t at = 0; at < plans.size(); ++at) {
-    Plan& plan = plans[at];
+    ClaimPlan& plan = plans[at];
     Worker& worker = *plan.ready.worker;
-    worker.needs_separate_statements = fronts[at].first_due.has_value();
+    worker.needs_unbatched_claim = fronts[at].first_due.has_value();
     if (worker.shares_thread()) plan.most = std::min(plan.most, slots.room(SharedSlots::used_by(*plan.dispatcher)));
-    if (plan.most == 0 || (worker.needs_separate_statements && ++separate_claims_ > kMaxSeparateClaims)) continue;
+    if (plan.most == 0 || (worker.needs_unbatched_claim && ++unbatched_claim_count_ > kMaxUnbatchedClaims)) continue;
     if (const std::int32_t attempts = plan.dispatcher->routes().front().retry.attempts();
         txn_.progress(plan.ready.id)->attempts != attempts)
-      txn_.change_progress(plan.ready.id).attempts = attempts;
-    const Queue::Turn turn{worker.turn++, postponement(worker.gate(), plan.request.routes.front(), txn_.now)};
+      txn_.edit_progress(plan.ready.id).attempts = attempts;
+    const Queue::ClaimRound turn{worker.turn++, postponement(worker.gate(), plan.request.routes.front(), txn_.now)};
     const auto& candidates =
         plan.choice.emplace(plan.queue.choose(plan.request, turn, plan.under_way, std::move(fronts[at]))).candidates;
     if (worker.shares_thread()) slots.take(std::min(plan.most, candidates.size()));
@@ -320,29 +323,30 @@ void Leases::choose(std::vector<Plan>& plans, SharedSlots& slots) {
 }
 
 // Completes the plan's claim, and adds its deliveries to the stored lease. Returns whether there were any.
-bool Leases::take(Plan& plan) {
-  if (!plan.choice || claimed_bytes_ >= kMostBytesClaimed) return false;
+bool Leases::take(ClaimPlan& plan) {
+  if (!plan.choice || claimed_bytes_ >= kMaxClaimedBytesPerTxn) return false;
   const Id id = plan.ready.id;
   Worker& worker = *plan.ready.worker;
   Claim claim = plan.queue.claim(std::move(*plan.choice), plan.request, worker.subscription(), event_cache_, plan.most,
                                  plan.under_way);
-  worker.last_served = txn_.head.turn;
+  worker.last_claim_turn = txn_.head.turn;
   worker.examines_full_batch = claim.has_deferred_deliveries;
-  Timestamp work_at = claim.more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.others_until);
+  Timestamp next_work_at =
+      claim.more ? Timestamp{} : std::min(claim.next_due.value_or(Worker::kNoWork), plan.other_lease_ends_at);
   if (claim.refused_by_gate > 0)
-    work_at = std::min(work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
-  exchange_outcome_.work_at.emplace_back(id, work_at);
+    next_work_at = std::min(next_work_at, worker.gate().next_probe(txn_.now).value_or(txn_.now + kRecheckDuringProbe));
+  exchange_outcome_.next_work_at.emplace_back(id, next_work_at);
   if (claim.events.empty()) return false;
   for (const Event& event : claim.events) claimed_bytes_ += content_bytes(event);
-  SubscriptionProgress& progress = txn_.change_progress(id);
+  SubscriptionProgress& progress = txn_.edit_progress(id);
   if (!plan.open) progress.end_lease(options_.claim.owner);
-  BatchLease& stored = progress.change_lease(options_.claim.owner);
+  BatchLease& stored = progress.find_or_add_lease(options_.claim.owner);
   for (const Held& row : claim.rows) stored.batch.push_back(row.event);
   std::sort(stored.batch.begin(), stored.batch.end(), txn_.by_id());
   stored.time = Lease::starting(txn_.now, options_.claim.lease);
   stored.version = ++progress.version;
   stored.is_exclusive = false;
-  if (plan.open) merge_into(claim, change_of(plan.open).claim, txn_.tables);
+  if (plan.open) merge_earlier_claim(claim, pending_change_of(plan.open).claim, txn_.tables);
   exchange_outcome_.changes[id] = {plan.open ? plan.open : new_lease(id, plan.dispatcher),
                                    stored.version,
                                    std::move(claim),

@@ -14,16 +14,16 @@
 namespace waybill::subscribed {
 
 /// Returns whether the store still has this lease of that owner.
-[[nodiscard]] inline bool holds(const SubscriptionProgress* progress, const OpenLease& lease,
-                                const std::string& owner) {
+[[nodiscard]] inline bool is_lease_still_stored(const SubscriptionProgress* progress, const OpenLease& lease,
+                                                const std::string& owner) {
   const BatchLease* const stored = progress != nullptr ? progress->lease_of(owner) : nullptr;
   return stored != nullptr && stored->version == lease.version;
 }
 
 /// One transaction claims for at most this many subscriptions, of which only a few may have
-/// Worker::needs_separate_statements set.
-inline constexpr std::size_t kMostClaims = 256;
-inline constexpr std::size_t kMaxSeparateClaims = 16;
+/// Worker::needs_unbatched_claim set.
+inline constexpr std::size_t kMaxClaimsPerTxn = 256;
+inline constexpr std::size_t kMaxUnbatchedClaims = 16;
 
 /// The lease operations of one transaction, which this object must not outlive.
 ///
@@ -36,7 +36,7 @@ inline constexpr std::size_t kMaxSeparateClaims = 16;
 class Leases {
  public:
   /// A subscription that may have work.
-  struct Ready {
+  struct DueSubscription {
     Id id;
     Worker* worker;
   };
@@ -50,28 +50,28 @@ class Leases {
   /// Claims what the subscriptions' windows have room for, in the given order, for as many as a short transaction can
   /// serve. Delivering the claims will need at most `threads` threads. `unstepped` is the time that the clock would
   /// show had it not been set.
-  void claim(std::span<const Ready> ready, std::size_t threads, SharedSlots slots, Timestamp unstepped);
+  void claim(std::span<const DueSubscription> ready, std::size_t threads, SharedSlots slots, Timestamp unstepped);
 
  private:
-  struct Plan;
+  struct ClaimPlan;
 
-  [[nodiscard]] LeaseChange& change_of(const std::shared_ptr<OpenLease>& lease);
-  void settle_one(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived);
-  [[nodiscard]] bool prepare_claim(const Ready& one, Timestamp unstepped);
-  void recover_expired_lease(const Ready& one, const BatchLease& expired);
-  void admit(const Ready& one, std::vector<Plan>& plans);
-  void exclude_other_relays_deliveries(std::vector<Plan>& plans);
-  void choose(std::vector<Plan>& plans, SharedSlots& slots);
-  [[nodiscard]] bool take(Plan& plan);
+  [[nodiscard]] LeaseChange& pending_change_of(const std::shared_ptr<OpenLease>& lease);
+  void settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived);
+  [[nodiscard]] bool prepare_claim(const DueSubscription& one, Timestamp unstepped);
+  void recover_expired_lease(const DueSubscription& one, const BatchLease& expired);
+  void admit(const DueSubscription& one, std::vector<ClaimPlan>& plans);
+  void exclude_other_relays_deliveries(std::vector<ClaimPlan>& plans);
+  void choose(std::vector<ClaimPlan>& plans, SharedSlots& slots);
+  [[nodiscard]] bool take(ClaimPlan& plan);
   [[nodiscard]] std::shared_ptr<OpenLease> new_lease(Id id, std::shared_ptr<Dispatcher> dispatcher) const;
 
   Transaction& txn_;
   const RelayOptions& options_;
   const OpenLeases& open_leases_;
   ExchangeOutcome& exchange_outcome_;
-  EventCache event_cache_{txn_.tables, EventCache::Reads::offered_events_with_payloads};
+  EventCache event_cache_{txn_.tables, EventCache::ReadMode::offered_events_with_payloads};
   /// The number of claims so far that have needed SQL statements of their own.
-  std::size_t separate_claims_{0};
+  std::size_t unbatched_claim_count_{0};
   /// The total size of the events claimed so far.
   std::size_t claimed_bytes_{0};
 };

@@ -19,43 +19,43 @@ namespace waybill::subscribed {
 template <class Scan>
 class PacedScan {
  public:
-  using Commits = std::optional<std::int64_t>;
+  using CommitCount = std::optional<std::int64_t>;
 
   /// `pacing.shortest` is the pause between two scans.
   PacedScan(Pacing pacing, Stopwatch stopwatch) : pacer_(pacing, std::move(stopwatch)) {}
 
   /// Restarts the scan, and makes no pause until it has reached the end.
-  void hurry() {
+  void restart_unthrottled() {
     scan_ = {};
-    is_in_progress_ = is_hurrying_ = true;
+    is_in_progress_ = is_unthrottled_ = true;
     pacer_.make_due();
   }
   [[nodiscard]] const Scan& scan() const noexcept { return scan_; }
-  [[nodiscard]] bool is_hurrying() const noexcept { return is_hurrying_; }
+  [[nodiscard]] bool is_unthrottled() const noexcept { return is_unthrottled_; }
   [[nodiscard]] bool is_overdue() const { return pacer_.is_overdue(); }
 
   /// Returns the time until the next step, or nullopt if only a commit would call for one.
-  [[nodiscard]] std::optional<Duration> left(Commits commits) const {
+  [[nodiscard]] std::optional<Duration> left(CommitCount commits) const {
     return is_in_progress_ || !commits || commits != commits_at_scan_start_ ? std::optional(pacer_.left())
                                                                             : std::nullopt;
   }
 
   /// Runs one step if it is due, and adds the event ids that it finds to `found`. While the relay `is_busy` with
   /// deliveries, the pauses are longer, since the scan takes time from them.
-  void step_if_due(IEventRepository& store, Catalog& catalog, Commits commits, bool is_busy, Ids& found) {
+  void step_if_due(IEventRepository& store, Catalog& catalog, CommitCount commits, bool is_busy, Ids& found) {
     if (left(commits) != Duration{0}) return;
     pacer_.begin();
     if (!std::exchange(is_in_progress_, true)) commits_at_scan_start_ = commits;
     const ScanStep step =
         has_more_to_discover(store) ? ScanStep{.more = true} : scan_step(store, catalog, scan_, found);
     is_in_progress_ = step.more;
-    current_scan_found_ = current_scan_found_ || step.was_needed;
-    if (!is_in_progress_) previous_scan_found_ = std::exchange(current_scan_found_, false);
-    is_hurrying_ = is_hurrying_ && is_in_progress_;
+    current_scan_found_missed_ = current_scan_found_missed_ || step.found_missed_event;
+    if (!is_in_progress_) previous_scan_found_missed_ = std::exchange(current_scan_found_missed_, false);
+    is_unthrottled_ = is_unthrottled_ && is_in_progress_;
     const auto& [factor, shortest, longest] = pacer_.pacing();
-    const bool rests =
-        !is_in_progress_ || (!kIsDueScan && !current_scan_found_ && !previous_scan_found_ && scan_.has_next_page());
-    if (!is_hurrying_) pacer_.end({is_busy ? 4 * factor : factor, rests ? shortest : Duration{0}, longest});
+    const bool rests = !is_in_progress_ || (!kIsDueScan && !current_scan_found_missed_ &&
+                                            !previous_scan_found_missed_ && scan_.has_next_page());
+    if (!is_unthrottled_) pacer_.end({is_busy ? 4 * factor : factor, rests ? shortest : Duration{0}, longest});
   }
 
  private:
@@ -65,18 +65,18 @@ class PacedScan {
 
   /// Subscriptions must not depend on a route to find the pending rows of another program's table.
   bool has_more_to_discover(IEventRepository& store) {
-    return kIsDueScan && !scan_.has_next_page() && tables_of(store).discover(is_hurrying_);
+    return kIsDueScan && !scan_.has_next_page() && tables_of(store).discover(is_unthrottled_);
   }
 
   Scan scan_;
   Pacer pacer_;
-  Commits commits_at_scan_start_;
+  CommitCount commits_at_scan_start_;
   bool is_in_progress_{false};
-  bool is_hurrying_{false};
-  bool current_scan_found_{false};
+  bool is_unthrottled_{false};
+  bool current_scan_found_missed_{false};
   /// Whether the previous scan found anything. It starts as true, since anything may have happened before the first
   /// scan.
-  bool previous_scan_found_{true};
+  bool previous_scan_found_missed_{true};
 };
 
 }  // namespace waybill::subscribed

@@ -89,15 +89,16 @@ std::vector<const Event*> EventCache::read(const Ids& ids, std::size_t most_byte
 void EventCache::load(const Ids& ids, std::size_t most_bytes) {
   EventFilter filter;
   filter.ids = ids;
-  const Page page{ids.size(), false, std::nullopt, reads_ == Reads::offered_events_with_payloads, most_bytes};
+  const Page page{ids.size(), false, std::nullopt, read_mode_ == ReadMode::offered_events_with_payloads, most_bytes};
   std::vector<Event> events = tables_.events(filter, page);
   if (!is_full(page, events))  // Else those that are missing may not have fitted.
     for (const Id id : ids) events_.try_emplace(id);
-  const Marks marks = reads_ == Reads::events ? Marks{} : marks_among(tables_, ids_in(events));
+  const FanOutRecords marks =
+      read_mode_ == ReadMode::events ? FanOutRecords{} : read_fan_out_records(tables_, event_ids_of(events));
   for (Event& event : events) {
     const auto mark = marks.find(event.id);
     std::optional<Event>& kept = events_[event.id];
-    if (reads_ == Reads::events ||
+    if (read_mode_ == ReadMode::events ||
         (mark != marks.end() && is_offered(mark->second, event, tables_.has_fixed_create_time())))
       kept = std::move(event);
   }
@@ -105,12 +106,12 @@ void EventCache::load(const Ids& ids, std::size_t most_bytes) {
 
 // If the ordering settings have changed, makes the deliveries due that were blocked under the old settings.
 void Queue::apply_ordering_change(const ClaimRequest& request, Tables::Front& front) {
-  const std::string_view terms = request.ordering == Ordering::none    ? kUnordered
-                                 : request.dead_head == DeadHead::skip ? kOrderedSkipDead
-                                                                       : kOrderedBlockOnDead;
+  const std::string_view ordering_mode = request.ordering == Ordering::none    ? kUnordered
+                                         : request.dead_head == DeadHead::skip ? kOrderedSkipDead
+                                                                               : kOrderedBlockOnDead;
   const SubscriptionProgress* progress = txn_.progress(id_);
-  if (progress != nullptr && progress->terms == terms) return;
-  txn_.change_progress(id_).terms = terms;
+  if (progress != nullptr && progress->ordering_mode == ordering_mode) return;
+  txn_.edit_progress(id_).ordering_mode = ordering_mode;
   if (!front.first_due) return;
   tables_.free_held(id_, txn_.now);
   front.first_due = txn_.now;
@@ -180,7 +181,7 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const InFlightDe
         std::find_if(later, rows.end() - 1, [&](const Held& row) { return !holds_retries || !is_retry(row); })->due;
   rows.erase(later, rows.end());
 
-  EventCache without_payloads(tables_, EventCache::Reads::events);
+  EventCache without_payloads(tables_, EventCache::ReadMode::events);
   const std::vector<const Event*> events =
       postponement ? without_payloads.read(events_of(rows), 0) : std::vector<const Event*>(rows.size());
   const Event any;
@@ -204,18 +205,18 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const InFlightDe
   return due;
 }
 
-std::int32_t Queue::attempts_of_policy() {
+std::int32_t Queue::policy_attempts() {
   const SubscriptionProgress* progress = txn_.progress(id_);
   return progress != nullptr ? progress->attempts : 0;
 }
 
-Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, InFlightDeliveries& under_way,
-                            Tables::Front stored) {
+Queue::CandidateSet Queue::choose(const ClaimRequest& request, const ClaimRound& turn, InFlightDeliveries& under_way,
+                                  Tables::Front stored) {
   apply_ordering_change(request, stored);
   const bool ordered = request.ordering == Ordering::aggregate;
   const Timestamp now = txn_.now;
   InFlightDeliveries::Front front = under_way.first_queued(tables_, std::move(stored.queued), request.limit);
-  Choice choice{.claim = {.time = now}, .has_held = stored.first_due || !front.followers_to_hold.empty()};
+  CandidateSet choice{.claim = {.time = now}, .has_held = stored.first_due || !front.followers_to_hold.empty()};
   Claim& claim = choice.claim;
   claim.has_deferred_deliveries = !front.followers_to_hold.empty();
   hold_followers(std::move(front.followers_to_hold));
@@ -233,8 +234,8 @@ Queue::Choice Queue::choose(const ClaimRequest& request, const Turn& turn, InFli
         std::max(std::min(shares.retries + shares.scheduled, request.limit), request.limit - queued.size());
     due = first_due(request, under_way, most, turn.postponement, claim);
     // A held delivery may follow a queued one that is behind the followers which were passed over.
-    const bool is_hidden = ordered && front.last_seen && queued.size() < request.limit;
-    const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_seen, row.event); };
+    const bool is_hidden = ordered && front.last_read_id && queued.size() < request.limit;
+    const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_read_id, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
     claim.more = claim.more || !due.empty() || (!is_hidden && claim.refused_by_gate == 0);
     if (ordered) due = due_with_followers(request, due, most);
@@ -266,23 +267,23 @@ std::vector<const Event*> Queue::read(std::vector<Candidate>& candidates, const 
   Ids withdrawn;
   std::size_t unchanged = events.size();
   for (std::size_t at = 0; at < events.size(); ++at) {
-    if (!has_changed(events[at], candidates[at].row)) {
-      candidates[at].row.aggregate = aggregate_of(*events[at]);
+    if (!is_gone_or_withdrawn(events[at], candidates[at].row)) {
+      candidates[at].row.aggregate = aggregate_key(*events[at]);
       continue;
     }
     (events[at] == nullptr ? changed : withdrawn).push_back(ids[at]);
     unchanged = std::min(unchanged, at);
   }
   has_written_ = has_written_ || !changed.empty();
-  note_changed(txn_, std::move(changed));
+  enqueue_changed(txn_, std::move(changed));
   withdraw(withdrawn);
   events.resize(unchanged);
   return events;
 }
 
-Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscription& subscription, EventCache& cache,
-                   std::size_t most, InFlightDeliveries& under_way) {
-  const std::int32_t attempts = attempts_of_policy();
+Claim Queue::claim(CandidateSet choice, const ClaimRequest& request, const Subscription& subscription,
+                   EventCache& cache, std::size_t most, InFlightDeliveries& under_way) {
+  const std::int32_t attempts = policy_attempts();
   const bool ordered = request.ordering == Ordering::aggregate;
   Claim claim = std::move(choice.claim);
   std::vector<Candidate>& candidates = choice.candidates;
@@ -302,13 +303,13 @@ Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscriptio
   claim.events.reserve(events.size());
   for (std::size_t at = 0; at < events.size() && claim.events.size() < most; ++at) {
     Candidate& one = candidates[at];
-    if (under_way.holds_back(one.row)) continue;
+    if (under_way.must_wait(one.row)) continue;
     const auto blocker = one.held ? first_held.end() : first_held.find(one.row.aggregate);
     const bool behind = stopped.contains(one.row.aggregate) ||
                         (blocker != first_held.end() && tables_.is_before(blocker->second, one.row.event));
     const std::optional<Timestamp> scheduled = scheduled_for(*events[at], txn_.now);
     if (!behind && !scheduled && admit(quota, one.row, *events[at])) {
-      take(claim, id_, *events[at], std::move(one.row), one.held, attempts_of(subscription, *events[at], attempts));
+      take(claim, id_, *events[at], std::move(one.row), one.held, attempt_limit(subscription, *events[at], attempts));
       continue;
     }
     if (ordered) stopped.insert(one.row.aggregate);
@@ -328,20 +329,19 @@ Claim Queue::claim(Choice choice, const ClaimRequest& request, const Subscriptio
   return claim;
 }
 
-Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
+Claim Queue::rebuild_claim(const Ids& batch, const Subscription& subscription) {
   std::unordered_map<Id, Candidate> unfinished;
   for (const Tables::Queued& one : queued_among(tables_, id_, batch))
     unfinished[one.event] = {{.event = one.event, .queued = one.since}, false};
   for (const Held& row : tables_.held_among(id_, batch)) unfinished[row.event] = {row, true};
   Claim claim{.time = txn_.now};
   if (const SubscriptionProgress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
-  EventCache cache(tables_, EventCache::Reads::events);
+  EventCache cache(tables_, EventCache::ReadMode::events);
   for (const Event* event : cache.read(batch, 0)) {
     const auto one = event == nullptr ? unfinished.end() : unfinished.find(event->id);
     if (one == unfinished.end()) continue;
-    one->second.row.aggregate = aggregate_of(*event);
-    take(claim, id_, *event, one->second.row, one->second.held,
-         attempts_of(subscription, *event, attempts_of_policy()));
+    one->second.row.aggregate = aggregate_key(*event);
+    take(claim, id_, *event, one->second.row, one->second.held, attempt_limit(subscription, *event, policy_attempts()));
   }
   return claim;
 }
@@ -349,7 +349,7 @@ Claim Queue::claim_of(const Ids& batch, const Subscription& subscription) {
 /// Returns the events whose deliveries still belong to the claim. One may have been cancelled, expired or lost
 /// meanwhile: a failure must not bring it back, and a success must not finish another event with the same id.
 std::unordered_set<Id> Queue::still_claimed(const Claim& claim, const Ids& batch) {
-  if (txn_.change_progress(id_).given_up() == claim.given_up) return {batch.begin(), batch.end()};
+  if (txn_.edit_progress(id_).given_up() == claim.given_up) return {batch.begin(), batch.end()};
   // A store that is full may drop queued deliveries without updating the lease's batch, so check the rows.
   const Ids queued = tables_.queued_among(id_, batch);
   std::unordered_set<Id> unfinished(queued.begin(), queued.end());
@@ -357,9 +357,9 @@ std::unordered_set<Id> Queue::still_claimed(const Claim& claim, const Ids& batch
   return unfinished;
 }
 
-Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements) {
+Queue::SettleResult Queue::settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements) {
   const std::unordered_set<Id> claimed = still_claimed(claim, batch);
-  Settled settled;
+  SettleResult settled;
   std::vector<Held> done_held;
   Ids leaving;
   std::vector<Held> waiting;
@@ -387,7 +387,7 @@ Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<con
     row.dead = is_dead(state);
     // If the clock was set back meanwhile, the due time is of the old clock, and so must be the start of the wait.
     row.changed = std::max(txn_.now, claim.time);
-    if (row.dead) settled.died.push_back(place);
+    if (row.dead) settled.dead_lettered.push_back(place);
     if (row.dead && one.cancel_if_dead) {
       is_held ? give_up({}, {row}, Recipients::Fate::cancelled, row.reason)
               : give_up({row.event}, {}, Recipients::Fate::cancelled, row.reason);
@@ -401,14 +401,14 @@ Queue::Settled Queue::settle(const Claim& claim, const Ids& batch, std::span<con
   remove({}, done_held);
   unblock_next_held_deliveries(moved);
   if (const std::size_t delivered = settled.to_dequeue.size() + done_held.size(); delivered != 0) {
-    SubscriptionProgress& progress = txn_.change_progress(id_);
+    SubscriptionProgress& progress = txn_.edit_progress(id_);
     progress.delivered += delivered;
     progress.last_delivery = txn_.now;
   }
   return settled;
 }
 
-void Queue::revive(std::vector<Held> rows) {
+void Queue::retry_now(std::vector<Held> rows) {
   for (Held& row : rows)
     row = {row.event, row.aggregate, txn_.now, false, 0, std::move(row.reason), txn_.now, txn_.now};
   hold(rows, {});
@@ -420,7 +420,7 @@ void Queue::give_up(const Ids& queued, const std::vector<Held>& held, Recipients
   std::vector<Tables::Mark> marks = tables_.marks(ids);
   for (Tables::Mark& mark : marks) Recipients(mark.takers).set(id_, fate, reason);
   tables_.put_marks(marks);
-  SubscriptionProgress& progress = txn_.change_progress(id_);
+  SubscriptionProgress& progress = txn_.edit_progress(id_);
   (fate == Recipients::Fate::expired ? progress.expired : progress.cancelled) += ids.size();
 }
 
@@ -443,9 +443,9 @@ void Queue::reschedule(const std::vector<const Event*>& events) {
   hold(rows, {});
 }
 
-void Queue::lose(const Ids& events) {
+void Queue::drop_as_lost(const Ids& events) {
   const Ids ids = remove_undelivered(tables_.queued_among(id_, events), tables_.held_among(id_, events));
-  if (!ids.empty()) txn_.change_progress(id_).lost += ids.size();
+  if (!ids.empty()) txn_.edit_progress(id_).lost += ids.size();
 }
 
 /// Removes deliveries that have not arrived, also from a batch that is under way. Returns their events.
@@ -456,7 +456,7 @@ Ids Queue::remove_undelivered(const Ids& queued, const std::vector<Held>& held) 
   remove(queued, held);
   const std::unordered_set<Id> removed(ids.begin(), ids.end());
   const auto is_removed = [&](Id id) { return removed.contains(id); };
-  for (BatchLease& lease : txn_.change_progress(id_).leases) {
+  for (BatchLease& lease : txn_.edit_progress(id_).leases) {
     std::copy_if(lease.batch.begin(), lease.batch.end(), std::back_inserter(lease.given_up), is_removed);
     std::erase_if(lease.batch, is_removed);
   }
@@ -483,8 +483,8 @@ void Queue::hold(const std::vector<Held>& rows, const Ids& from_queue) {
 // Makes the first held delivery of each aggregate due, if what blocked it is gone.
 void Queue::unblock_next_held_deliveries(const std::set<Id>& aggregates) {
   const SubscriptionProgress* progress = txn_.progress(id_);
-  if (progress == nullptr || progress->terms == kUnordered) return;
-  const DeadHead dead_head = progress->terms == kOrderedSkipDead ? DeadHead::skip : DeadHead::block;
+  if (progress == nullptr || progress->ordering_mode == kUnordered) return;
+  const DeadHead dead_head = progress->ordering_mode == kOrderedSkipDead ? DeadHead::skip : DeadHead::block;
   std::vector<Held> heads;
   for (const Id aggregate : aggregates)
     for (Held& row : tables_.held_of(id_, aggregate, dead_head, 1))

@@ -26,9 +26,9 @@ class EventCache {
  public:
   /// What to read. The two `offered_` modes also check each event against its mark, and treat it as gone if it is not
   /// the event that was fanned out under that id.
-  enum class Reads : std::uint8_t { events, offered_events, offered_events_with_payloads };
+  enum class ReadMode : std::uint8_t { events, offered_events, offered_events_with_payloads };
 
-  EventCache(Tables& tables, Reads reads) : tables_(tables), reads_(reads) {}
+  EventCache(Tables& tables, ReadMode reads) : tables_(tables), read_mode_(reads) {}
 
   /// Returns the events in the order of `ids`, with nullptr for one that is gone. It stops early at `most_bytes`.
   [[nodiscard]] std::vector<const Event*> read(const Ids& ids, std::size_t most_bytes);
@@ -37,12 +37,12 @@ class EventCache {
   void load(const Ids& ids, std::size_t most_bytes);
 
   Tables& tables_;
-  Reads reads_;
+  ReadMode read_mode_;
   std::unordered_map<Id, std::optional<Event>> events_;
 };
 
 /// Returns true if the delivery must not be attempted, because its event is gone or was withdrawn before it began.
-[[nodiscard]] inline bool has_changed(const Event* event, const Held& delivery) noexcept {
+[[nodiscard]] inline bool is_gone_or_withdrawn(const Event* event, const Held& delivery) noexcept {
   return event == nullptr || (is_withdrawn(*event) && !has_begun(delivery));
 }
 
@@ -71,7 +71,7 @@ class Queue {
   /// Returns the time to which a delivery is postponed, if any. It is asked when too many due deliveries wait for their
   /// endpoints.
   using Postponement = std::function<std::optional<Timestamp>(const Event&)>;
-  struct Turn {
+  struct ClaimRound {
     std::uint64_t number{0};
     Postponement postponement{};  ///< It is set while single endpoints have limits.
   };
@@ -81,7 +81,7 @@ class Queue {
     bool held{false};
   };
   /// The deliveries that a claim will look at, before their events are read.
-  struct Choice {
+  struct CandidateSet {
     std::vector<Candidate> candidates{};  ///< They are in id order.
     Claim claim{};                        ///< It says whether and when there is more.
     bool has_held{false};
@@ -92,27 +92,27 @@ class Queue {
 
   /// The first half: picks the candidates. `front` must have been read with the limit that
   /// InFlightDeliveries::rows_to_read_for() gives for the request.
-  [[nodiscard]] Choice choose(const ClaimRequest& request, const Turn& turn, InFlightDeliveries& under_way,
-                              Tables::Front front);
+  [[nodiscard]] CandidateSet choose(const ClaimRequest& request, const ClaimRound& turn, InFlightDeliveries& under_way,
+                                    Tables::Front front);
   /// The second half: reads the candidates' events and takes at most `most` of them. Candidates that must wait become
   /// held.
-  [[nodiscard]] Claim claim(Choice choice, const ClaimRequest& request, const Subscription& subscription,
+  [[nodiscard]] Claim claim(CandidateSet choice, const ClaimRequest& request, const Subscription& subscription,
                             EventCache& cache, std::size_t most, InFlightDeliveries& under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
-  [[nodiscard]] Claim claim_of(const Ids& batch, const Subscription& subscription);
+  [[nodiscard]] Claim rebuild_claim(const Ids& batch, const Subscription& subscription);
 
-  struct Settled {
-    std::vector<std::size_t> died{};  ///< The settlements at these indexes have made a delivery dead.
+  struct SettleResult {
+    std::vector<std::size_t> dead_lettered{};  ///< The settlements at these indexes have made a delivery dead.
     /// The events that were delivered. The caller must remove them from the queue, so that one statement can serve all
     /// subscriptions.
     Ids to_dequeue{};
   };
   /// Records the outcomes of a claim. `batch` is the list of deliveries in the stored lease; outcomes of other
   /// deliveries are ignored.
-  [[nodiscard]] Settled settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements);
+  [[nodiscard]] SettleResult settle(const Claim& claim, const Ids& batch, std::span<const Settlement> settlements);
 
   /// Makes the deliveries due now, and resets their count of attempts.
-  void revive(std::vector<Held> rows);
+  void retry_now(std::vector<Held> rows);
   /// Finishes the deliveries without delivering them, and records that fate in their marks.
   void give_up(const Ids& queued, const std::vector<Held>& held, Recipients::Fate fate, std::string_view reason = {});
   /// Cancels the deliveries of these events that have not begun.
@@ -120,7 +120,7 @@ class Queue {
   /// Gives the deliveries that wait for these delayed events the times that the events have now.
   void reschedule(const std::vector<const Event*>& events);
   /// Removes the unfinished deliveries of these events, and counts them as lost.
-  void lose(const Ids& events);
+  void drop_as_lost(const Ids& events);
 
  private:
   [[nodiscard]] std::vector<const Event*> read(std::vector<Candidate>& candidates, const ClaimRequest& request,
@@ -128,7 +128,7 @@ class Queue {
   [[nodiscard]] std::unordered_set<Id> still_claimed(const Claim& claim, const Ids& batch);
   [[nodiscard]] std::vector<Held> first_due(const ClaimRequest& request, const InFlightDeliveries& under_way,
                                             std::size_t most, const Postponement& postponement, Claim& claim);
-  [[nodiscard]] std::int32_t attempts_of_policy();
+  [[nodiscard]] std::int32_t policy_attempts();
   Ids remove_undelivered(const Ids& queued, const std::vector<Held>& held);
   void apply_ordering_change(const ClaimRequest& request, Tables::Front& front);
   void hold_followers(std::vector<Held> rows);

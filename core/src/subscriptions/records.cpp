@@ -17,28 +17,28 @@ namespace {
 using Json = nlohmann::json;
 
 // The two classes below convert records to and from JSON. Each record lists its members once, in a function such as
-// shared_state_members() that takes either of the two, so writing and reading can't disagree. Members with default
+// visit_shared_state_fields() that takes either of the two, so writing and reading can't disagree. Members with default
 // values are not written.
 
 class JsonRecordWriter {
  public:
   template <class Value>
   void operator()(const char* key, const Value& value) {
-    if (!(value == Value{})) json_[key] = plain(value);
+    if (!(value == Value{})) json_[key] = to_json_value(value);
   }
   [[nodiscard]] std::string text() const { return json_.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
  private:
   template <class Value>
-  static Json plain(const Value& value) {
+  static Json to_json_value(const Value& value) {
     return value;
   }
   template <class Value>
-  static Json plain(const std::optional<Value>& value) {
-    return value ? plain(*value) : Json{};
+  static Json to_json_value(const std::optional<Value>& value) {
+    return value ? to_json_value(*value) : Json{};
   }
-  static Json plain(Duration length) { return length.count(); }
-  static Json plain(Timestamp time) { return time.time_since_epoch().count(); }
+  static Json to_json_value(Duration length) { return length.count(); }
+  static Json to_json_value(Timestamp time) { return time.time_since_epoch().count(); }
 
   Json json_ = Json::object();
 };
@@ -67,7 +67,7 @@ class JsonRecordReader {
 };
 
 template <class Read>
-auto reading(const std::string& what, Read read) {
+auto parse_or_throw_corrupt(const std::string& what, Read read) {
   const auto damaged = [&] {
     return StorageError(ErrorCode::corrupt, what + " can't be read: it was changed by hand");
   };
@@ -81,24 +81,24 @@ auto reading(const std::string& what, Read read) {
 }
 
 template <class Member, class Record>
-void shared_state_members(Member& member, Record& head) {
+void visit_shared_state_fields(Member& member, Record& head) {
   member("turn", head.turn);
   member("revision", head.revision);
   member("tail", head.tail);
   member("ordered", head.ordered);
-  member("latest", head.latest);
+  member("latest", head.latest_clock_time);
   member("wrong_until", head.clock_wrong_until);
-  member("corrected", head.corrected);
+  member("corrected", head.clock_corrected_at);
 }
 
 template <class Member, class Record, class Texts, class Pause>
-void definition_members(Member& member, Record& definition, Texts& where, Pause& pause) {
+void visit_definition_fields(Member& member, Record& definition, Texts& where, Pause& pause) {
   auto& one = definition.subscription;
   member("created", definition.created);
   member("from", definition.start.from);
   member("from_time", definition.start.time);
   member("newest", definition.newest);
-  member("tries", definition.tries);
+  member("tries", definition.probe_request_count);
   member("channels", one.wants.channels);
   member("topics", one.wants.topics);
   member("types", one.wants.event_types);
@@ -125,11 +125,11 @@ void definition_members(Member& member, Record& definition, Texts& where, Pause&
 }
 
 template <class Member, class Record>
-void progress_members(Member& member, Record& progress) {
+void visit_progress_fields(Member& member, Record& progress) {
   member("version", progress.version);
-  member("terms", progress.terms);
+  member("terms", progress.ordering_mode);
   member("catch_up_to", progress.catch_up_to);
-  member("caught", progress.caught);
+  member("caught", progress.catch_up_cursor);
   member("delivered", progress.delivered);
   member("cancelled", progress.cancelled);
   member("expired", progress.expired);
@@ -140,13 +140,13 @@ void progress_members(Member& member, Record& progress) {
   member("success_percent", progress.success_percent);
   member("failing_endpoint", progress.failing_endpoint);
   member("endpoints_paused", progress.endpoints_paused);
-  member("endpoint", progress.first_paused.name);
-  member("endpoint_since", progress.first_paused.since);
-  member("endpoint_next_try", progress.first_paused.next_try);
-  member("endpoint_error", progress.first_paused.error);
-  member("limit", progress.first_limit.value);
-  member("limit_endpoint", progress.first_limit.endpoint);
-  member("limit_reason", progress.first_limit.reason);
+  member("endpoint", progress.first_paused_endpoint.name);
+  member("endpoint_since", progress.first_paused_endpoint.since);
+  member("endpoint_next_try", progress.first_paused_endpoint.next_try);
+  member("endpoint_error", progress.first_paused_endpoint.error);
+  member("limit", progress.first_endpoint_limit.value);
+  member("limit_endpoint", progress.first_endpoint_limit.endpoint);
+  member("limit_reason", progress.first_endpoint_limit.reason);
   member("attempts", progress.attempts);
   member("error_time", progress.error_time);
   member("error", progress.error);
@@ -212,47 +212,47 @@ void read_lease(const JsonRecordReader& reader, SubscriptionProgress& progress) 
 
 std::optional<SharedSubscriptionState> SharedSubscriptionState::parse(const std::string& text) {
   if (text.empty()) return std::nullopt;
-  return reading("the note of the subscriptions", [&] {
+  return parse_or_throw_corrupt("the note of the subscriptions", [&] {
     SharedSubscriptionState head;
     const JsonRecordReader reader(text);
-    shared_state_members(reader, head);
+    visit_shared_state_fields(reader, head);
     return head;
   });
 }
 
 std::string SharedSubscriptionState::text() const {
   JsonRecordWriter writer;
-  shared_state_members(writer, *this);
+  visit_shared_state_fields(writer, *this);
   return writer.text();
 }
 
-void SharedSubscriptionState::see(Timestamp now) {
-  if (is_behind(now, latest)) {
-    clock_wrong_until = std::max(corrected ? now : clock_wrong_until.value_or(now), now) + Duration{1};
-    corrected.reset();
+void SharedSubscriptionState::observe_clock(Timestamp now) {
+  if (is_behind(now, latest_clock_time)) {
+    clock_wrong_until = std::max(clock_corrected_at ? now : clock_wrong_until.value_or(now), now) + Duration{1};
+    clock_corrected_at.reset();
     return;
   }
-  if (clock_wrong_until && !corrected) corrected = now;
-  latest = std::max(latest, now);
+  if (clock_wrong_until && !clock_corrected_at) clock_corrected_at = now;
+  latest_clock_time = std::max(latest_clock_time, now);
 }
 
 bool SharedSubscriptionState::record_clock_jump(Timestamp before, Timestamp now) {
   if (now - before <= kHarmlessClockStep) return false;
   clock_wrong_until = before + kHarmlessClockStep;
-  corrected = latest = now;
+  clock_corrected_at = latest_clock_time = now;
   return true;
 }
 
 Timestamp SharedSubscriptionState::age_start(Timestamp queued, Timestamp now) const {
-  if (corrected && queued < clock_wrong_until) return std::max(queued, *corrected);
+  if (clock_corrected_at && queued < clock_wrong_until) return std::max(queued, *clock_corrected_at);
   return queued < kEarliestSetClock && now >= kEarliestSetClock ? now : queued;
 }
 
-bool Definition::reaches(const Event& event) const noexcept {
-  return !newest || event.id > *newest || event.create_time > created || starts_before(event);
+bool Definition::may_receive_new_event(const Event& event) const noexcept {
+  return !newest || event.id > *newest || event.create_time > created || start_includes(event);
 }
 
-bool Definition::starts_before(const Event& event) const noexcept {
+bool Definition::start_includes(const Event& event) const noexcept {
   return start.from == SubscriptionStart::From::oldest ||
          (start.from == SubscriptionStart::From::time && event.create_time >= start.time);
 }
@@ -260,12 +260,12 @@ bool Definition::starts_before(const Event& event) const noexcept {
 Definition Definition::parse_or_pause(const Tables::Row& row) {
   Definition definition{row.id, {row.name}};
   try {
-    return reading("its definition", [&] {
+    return parse_or_throw_corrupt("its definition", [&] {
       std::vector<std::string> where;
       Subscription::Pause pause;
       bool paused = false;
       const JsonRecordReader reader(row.definition);
-      definition_members(reader, definition, where, pause);
+      visit_definition_fields(reader, definition, where, pause);
       reader("paused", paused);
       for (const std::string& one : where) definition.subscription.wants.members.push_back(MemberMatch::parse(one));
       if (paused) definition.subscription.paused = std::move(pause);
@@ -284,7 +284,7 @@ std::string Definition::text() const {
   for (const MemberMatch& one : subscription.wants.members) where.push_back(one.to_string());
   const Subscription::Pause pause = subscription.paused.value_or(Subscription::Pause{});
   JsonRecordWriter writer;
-  definition_members(writer, *this, where, pause);
+  visit_definition_fields(writer, *this, where, pause);
   writer("paused", subscription.paused.has_value());
   return writer.text();
 }
@@ -295,7 +295,7 @@ const BatchLease* SubscriptionProgress::lease_of(std::string_view owner) const n
   return nullptr;
 }
 
-BatchLease& SubscriptionProgress::change_lease(const std::string& owner) {
+BatchLease& SubscriptionProgress::find_or_add_lease(const std::string& owner) {
   for (BatchLease& lease : leases)
     if (lease.owner == owner) return lease;
   return leases.emplace_back(BatchLease{owner});
@@ -305,7 +305,7 @@ void SubscriptionProgress::end_lease(const std::string& owner) {
   std::erase_if(leases, [&](const BatchLease& lease) { return lease.owner == owner; });
 }
 
-const BatchLease* SubscriptionProgress::first_lease(Timestamp now) const noexcept {
+const BatchLease* SubscriptionProgress::earliest_ending_lease(Timestamp now) const noexcept {
   const BatchLease* first = nullptr;
   for (const BatchLease& lease : leases)
     if (lease.time.holds_at(now) && (first == nullptr || lease.time.until < first->time.until)) first = &lease;
@@ -314,10 +314,10 @@ const BatchLease* SubscriptionProgress::first_lease(Timestamp now) const noexcep
 
 SubscriptionProgress SubscriptionProgress::parse(const std::string& text) {
   if (text.empty()) return {};
-  return reading("a subscription's state", [&] {
+  return parse_or_throw_corrupt("a subscription's state", [&] {
     SubscriptionProgress progress;
     const JsonRecordReader reader(text);
-    progress_members(reader, progress);
+    visit_progress_fields(reader, progress);
     read_lease(reader, progress);
     std::vector<std::string> others;
     reader("other_leases", others);
@@ -330,7 +330,7 @@ SubscriptionProgress SubscriptionProgress::parse(const std::string& text) {
 // the lease that ends last is written there.
 std::string SubscriptionProgress::text() const {
   JsonRecordWriter writer;
-  progress_members(writer, *this);
+  visit_progress_fields(writer, *this);
   const auto last = std::max_element(leases.begin(), leases.end(), [](const BatchLease& a, const BatchLease& b) {
     return a.time.until < b.time.until;
   });
@@ -344,7 +344,7 @@ std::string SubscriptionProgress::text() const {
   return writer.text();
 }
 
-Ids ids_in(const std::vector<Event>& events) {
+Ids event_ids_of(const std::vector<Event>& events) {
   Ids ids;
   ids.reserve(events.size());
   for (const Event& event : events) ids.push_back(event.id);
@@ -368,7 +368,7 @@ std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables
   return rows;
 }
 
-std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads) {
+std::vector<Event> read_events_by_ids(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads) {
   constexpr std::size_t kAtOnce = 500;
   std::vector<Event> events;
   while (!ids.empty()) {
@@ -387,7 +387,7 @@ std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexce
   return waits ? event.next_retry_time : std::nullopt;
 }
 
-std::int32_t attempts_of(const Subscription& subscription, const Event& event, std::int32_t of_policy) noexcept {
+std::int32_t attempt_limit(const Subscription& subscription, const Event& event, std::int32_t of_policy) noexcept {
   constexpr std::int32_t kWebhookAttempts = 12;
   if (subscription.attempts) return *subscription.attempts;
   if (subscription.is_webhook()) return of_policy != 0 ? of_policy : kWebhookAttempts;
@@ -401,7 +401,7 @@ std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept {
   return hash;
 }
 
-Id aggregate_of(const EventContent& event) noexcept {
+Id aggregate_key(const EventContent& event) noexcept {
   return static_cast<Id>(hash_of({event.aggregate_type, event.aggregate_id}) >> 1);  // The hash is never negative.
 }
 

@@ -29,15 +29,15 @@ struct SharedSubscriptionState {
   /// The id up to which fan-out has read events. Most new events have a higher id, but this is only a hint: scans find
   /// the others.
   std::optional<Id> tail{};
-  bool ordered{false};  ///< A relay has delivered in order by default.
-  Timestamp latest{};   ///< The latest time that the store's clock has shown.
+  bool ordered{false};            ///< A relay has delivered in order by default.
+  Timestamp latest_clock_time{};  ///< The latest time that the store's clock has shown.
   /// Times before this may be readings of a clock that was behind.
   std::optional<Timestamp> clock_wrong_until{};
   /// When the clock was found to be right again.
-  std::optional<Timestamp> corrected{};
+  std::optional<Timestamp> clock_corrected_at{};
 
   /// Notes a reading of the store's clock.
-  void see(Timestamp now);
+  void observe_clock(Timestamp now);
   /// Notes that the clock was set forward from `before` to `now`. Returns false when the step is too small to matter.
   bool record_clock_jump(Timestamp before, Timestamp now);
   /// Returns when a delivery's age starts. Nobody knows the age of one that was queued under a clock that was behind,
@@ -58,13 +58,13 @@ struct Definition {
   /// Only earlier releases write this: the highest id when the subscription was added. They did not mark the existing
   /// events at that moment, so the id has to tell old events from new ones until upgrade() has marked them.
   std::optional<Id> newest{};
-  std::uint64_t tries{0};  ///< When it changes, relays probe the destination at once.
+  std::uint64_t probe_request_count{0};  ///< When it changes, relays probe the destination at once.
 
   /// Returns whether the subscription may get an event that is fanned out for the first time. It always may, unless
   /// `newest` is set.
-  [[nodiscard]] bool reaches(const Event& event) const noexcept;
+  [[nodiscard]] bool may_receive_new_event(const Event& event) const noexcept;
   /// Returns whether the subscription's start includes this event, which existed when the subscription was added.
-  [[nodiscard]] bool starts_before(const Event& event) const noexcept;
+  [[nodiscard]] bool start_includes(const Event& event) const noexcept;
   /// A definition that can't be read is paused and wants every event, so it loses nothing and holds up no other.
   [[nodiscard]] static Definition parse_or_pause(const Tables::Row& row);
   [[nodiscard]] std::string text() const;
@@ -97,11 +97,11 @@ struct SubscriptionProgress {
   std::int64_t version{0};           ///< It rises by one whenever a lease gets a new version.
   std::vector<BatchLease> leases{};  ///< No two have the same owner.
   /// The ordering settings under which the held deliveries were made to wait.
-  std::string terms{};
-  /// Set while a new subscription is being given the events that existed before it. `caught` is the last event that was
-  /// looked at.
+  std::string ordering_mode{};
+  /// Set while a new subscription is being given the events that existed before it. `catch_up_cursor` is the last event
+  /// that was looked at.
   std::optional<Id> catch_up_to{};
-  std::optional<Id> caught{};
+  std::optional<Id> catch_up_cursor{};
   std::uint64_t delivered{0};
   std::uint64_t cancelled{0};
   std::uint64_t expired{0};
@@ -114,20 +114,20 @@ struct SubscriptionProgress {
   std::string error{};
   std::string failing_endpoint{};
   std::size_t endpoints_paused{0};
-  PausedEndpoint first_paused{};
+  PausedEndpoint first_paused_endpoint{};
   /// The first endpoint whose limit flow control has lowered. Its value is 0 if there is none.
-  EndpointLimit first_limit{};
+  EndpointLimit first_endpoint_limit{};
   std::int32_t attempts{0};                          ///< RetryPolicy::attempts() of the relay that has claimed last.
   std::array<HistoryRing, kHistoryRings> history{};  ///< The first has the successes, the second all other attempts.
 
   /// Returns nullptr if that relay has no lease.
   [[nodiscard]] const BatchLease* lease_of(std::string_view owner) const noexcept;
   /// Adds an empty lease if that relay has none.
-  [[nodiscard]] BatchLease& change_lease(const std::string& owner);
+  [[nodiscard]] BatchLease& find_or_add_lease(const std::string& owner);
   void end_lease(const std::string& owner);
   /// Returns the unexpired lease that ends first, or nullptr. If a relay has died, this is usually its lease, since
   /// nobody extends it.
-  [[nodiscard]] const BatchLease* first_lease(Timestamp now) const noexcept;
+  [[nodiscard]] const BatchLease* earliest_ending_lease(Timestamp now) const noexcept;
   /// Returns how many deliveries have ended without arriving.
   [[nodiscard]] std::uint64_t given_up() const noexcept { return cancelled + expired + lost; }
   [[nodiscard]] static SubscriptionProgress parse(const std::string& text);
@@ -141,9 +141,9 @@ inline constexpr std::string_view kUnknownDestination = "unknown:";
 [[nodiscard]] std::uint64_t hash_of(std::initializer_list<std::string_view> parts) noexcept;
 /// Returns the hash that is stored as Held::aggregate. A collision is harmless: the two aggregates merely wait for each
 /// other.
-[[nodiscard]] Id aggregate_of(const EventContent& event) noexcept;
+[[nodiscard]] Id aggregate_key(const EventContent& event) noexcept;
 
-[[nodiscard]] Ids ids_in(const std::vector<Event>& events);
+[[nodiscard]] Ids event_ids_of(const std::vector<Event>& events);
 /// Sorts the ids, and keeps the first `most` different ones.
 template <class Order>
 void keep_first_distinct(Ids& ids, std::size_t most, Order order) {
@@ -161,7 +161,8 @@ template <class Row>
 /// Returns those of the events that are in the subscription's queue, with their times.
 [[nodiscard]] std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events);
 /// Returns the events with these ids that match the filter, in the store's order.
-[[nodiscard]] std::vector<Event> events_among(Tables& tables, EventFilter filter, Tables::IdList ids, bool payloads);
+[[nodiscard]] std::vector<Event> read_events_by_ids(Tables& tables, EventFilter filter, Tables::IdList ids,
+                                                    bool payloads);
 
 /// Returns whether the event was cancelled before any failure. A route's `on_dead`, or an operator who gives up on a
 /// failing route, does not cancel it for subscriptions.
@@ -185,9 +186,9 @@ template <class Row>
 }
 
 /// A webhook has these retry delays by default, which give twelve attempts in about five days.
-inline constexpr std::string_view kWebhookRetry = "5s,1m,5m,30m,2h,5h,10h,24h";
+inline constexpr std::string_view kDefaultWebhookRetryPolicy = "5s,1m,5m,30m,2h,5h,10h,24h";
 /// Returns how many attempts a delivery of the event has. `of_policy` is SubscriptionProgress::attempts.
-[[nodiscard]] std::int32_t attempts_of(const Subscription& subscription, const Event& event,
-                                       std::int32_t of_policy) noexcept;
+[[nodiscard]] std::int32_t attempt_limit(const Subscription& subscription, const Event& event,
+                                         std::int32_t of_policy) noexcept;
 
 }  // namespace waybill::subscribed

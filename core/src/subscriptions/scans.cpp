@@ -14,12 +14,12 @@
 namespace waybill::subscribed {
 namespace {
 
-constexpr std::size_t kScannedRows = 1000;
-constexpr std::size_t kFirstDueRows = 32;  ///< Usually few events are due, and delayed ones fill the page.
-constexpr std::size_t kScannedIds = 2000;
-constexpr std::size_t kScannedSubscriptions = 32;
+constexpr std::size_t kRowsPerScanStep = 1000;
+constexpr std::size_t kDueScanFirstPageRows = 32;  ///< Usually few events are due, and delayed ones fill the page.
+constexpr std::size_t kIdsPerTableScanStep = 2000;
+constexpr std::size_t kSubscriptionsPerScanStep = 32;
 
-void fan_out_found(IEventRepository& store, Catalog& catalog, Ids& found, bool first) {
+void fan_out_event_ids(IEventRepository& store, Catalog& catalog, Ids& found, bool first) {
   while (!found.empty()) {
     Ids left;
     const auto step = [&](Transaction& txn) { (void)fan_out(txn, left = found); };
@@ -35,7 +35,7 @@ void scan_all(IEventRepository& store, Catalog& catalog, bool first = false) {
   for (bool more = true; more;) {
     Ids found;
     more = scan_step(store, catalog, scan, found, first).more;
-    fan_out_found(store, catalog, found, first);
+    fan_out_event_ids(store, catalog, found, first);
   }
 }
 
@@ -50,7 +50,7 @@ bool needs_upgrade(const Definition& definition) { return definition.newest.has_
 }  // namespace
 
 bool PendingScan::step(Transaction& txn, Ids& found) {
-  const Ids ids = txn.tables.unoffered(resume_position_, kScannedRows);
+  const Ids ids = txn.tables.unoffered(resume_position_, kRowsPerScanStep);
   found.insert(found.end(), ids.begin(), ids.end());
   return resume_position_.has_value();
 }
@@ -63,38 +63,39 @@ bool DueScan::step(Transaction& txn, Ids& found) {
     stopped_early_ = std::exchange(resume_position_, std::nullopt).has_value();
     return false;
   };
-  return (resume_position_ || read_page(kFirstDueRows)) && read_page(kScannedRows);
+  return (resume_position_ || read_page(kDueScanFirstPageRows)) && read_page(kRowsPerScanStep);
 }
 
 bool DeliveryScan::step(Transaction& txn, Ids& found) {
   if (subscriptions_to_scan_.empty())
-    for (const auto& [id, oldest] : txn.with_deliveries()) subscriptions_to_scan_.push_back(id);
+    for (const auto& [id, oldest] : txn.subscriptions_with_backlog()) subscriptions_to_scan_.push_back(id);
   std::vector<Held> rows;
-  for (std::size_t asked = 0; !subscriptions_to_scan_.empty() && asked < kScannedSubscriptions && rows.empty();
+  for (std::size_t asked = 0; !subscriptions_to_scan_.empty() && asked < kSubscriptionsPerScanStep && rows.empty();
        ++asked) {
     const Id id = subscriptions_to_scan_.back();
-    const Tables::Walk walk{kScannedRows, resume_after_id_};
+    const Tables::Walk walk{kRowsPerScanStep, resume_after_id_};
     if (!is_scanning_queue_) {
       rows = txn.tables.held(id, walk);
     } else if (is_paused_or_down(txn, id)) {
       for (const Tables::Queued& queued : txn.tables.queued(id, walk)) rows.push_back({.event = queued.event});
     }
-    resume_after_id_ = rows.size() == kScannedRows ? std::optional(rows.back().event) : std::nullopt;
+    resume_after_id_ = rows.size() == kRowsPerScanStep ? std::optional(rows.back().event) : std::nullopt;
     if (resume_after_id_) continue;
     if (is_scanning_queue_) subscriptions_to_scan_.pop_back();
     is_scanning_queue_ = !is_scanning_queue_;
   }
   const Ids ids = events_of(rows);
-  EventCache cache(txn.tables, EventCache::Reads::offered_events);
+  EventCache cache(txn.tables, EventCache::ReadMode::offered_events);
   const std::vector<const Event*> events = cache.read(ids, 0);
   for (std::size_t at = 0; at < events.size(); ++at)
-    if (has_changed(events[at], rows[at]) || is_rescheduled(rows[at], *events[at], txn.now)) found.push_back(ids[at]);
+    if (is_gone_or_withdrawn(events[at], rows[at]) || is_rescheduled(rows[at], *events[at], txn.now))
+      found.push_back(ids[at]);
   return !subscriptions_to_scan_.empty();
 }
 
 bool TableScan::step(Transaction& txn, Ids& found) {
   Tables& tables = txn.tables;
-  const Tables::Walk walk{kScannedIds, resume_after_id_};
+  const Tables::Walk walk{kIdsPerTableScanStep, resume_after_id_};
   const Ids rows = tables.event_ids(walk);
   const Ids marked = tables.marked(walk);
   const Ids& ids = is_scanning_marks_ ? marked : rows;
@@ -103,22 +104,23 @@ bool TableScan::step(Transaction& txn, Ids& found) {
   if (differ && !ids.empty() && is_scanning_marks_) {
     std::unordered_set<Id> orphans(ids.begin(), ids.end());
     for (const Id id : rows) orphans.erase(id);
-    for (const Event& event : events_among(tables, {}, Ids(orphans.begin(), orphans.end()), false))
+    for (const Event& event : read_events_by_ids(tables, {}, Ids(orphans.begin(), orphans.end()), false))
       orphans.erase(event.id);
     found.insert(found.end(), orphans.begin(), orphans.end());
   } else if (differ && !ids.empty()) {
     // A row that is marked as deleted is not an event and gets no mark, so it is offered if it is ever restored.
-    for (const Event& event : events_among(tables, {}, tables.unmarked(ids.front(), ids.back(), kScannedIds), false))
+    for (const Event& event :
+         read_events_by_ids(tables, {}, tables.unmarked(ids.front(), ids.back(), kIdsPerTableScanStep), false))
       found.push_back(event.id);
   }
-  resume_after_id_ = ids.size() == kScannedIds ? std::optional(ids.back()) : std::nullopt;
+  resume_after_id_ = ids.size() == kIdsPerTableScanStep ? std::optional(ids.back()) : std::nullopt;
   if (!resume_after_id_) is_scanning_marks_ = std::exchange(have_ids_and_marks_differed_, false) && !is_scanning_marks_;
   return resume_after_id_ || is_scanning_marks_;
 }
 
 void fan_out_all(IEventRepository& store, Catalog& catalog) {
   if (!read_catalog(store, catalog)) return;
-  upgrade(store, catalog);
+  upgrade_old_subscriptions(store, catalog);
   scan_all<PendingScan>(store, catalog);
   bool more = false;
   read_txn(store, catalog, [&](Transaction& txn) { more = has_fan_out_work(txn); });
@@ -135,7 +137,7 @@ void record_existing_events(IEventRepository& store) {
 }
 
 // Relays of those releases marked the old events in the order of their ids. So all are marked if the newest one is.
-void upgrade(IEventRepository& store, Catalog& catalog) {
+void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog) {
   if (std::none_of(catalog.all().begin(), catalog.all().end(), needs_upgrade)) return;
   bool are_marked = true;
   read_txn(store, catalog, [&](Transaction& txn) {
@@ -153,7 +155,7 @@ void upgrade(IEventRepository& store, Catalog& catalog) {
 }
 
 Ids events_awaiting_fan_out(Transaction& txn) {
-  constexpr std::size_t kMostSteps = kMaxAwaitingFanOut / kScannedRows;
+  constexpr std::size_t kMostSteps = kMaxAwaitingFanOut / kRowsPerScanStep;
   Ids ids = events_of(txn.tables.queued(Tables::kChanged, {kMaxAwaitingFanOut}));
   const Ids after_tail = txn.tables.event_ids({kMaxAwaitingFanOut, txn.head.tail});
   ids.insert(ids.end(), after_tail.begin(), after_tail.end());

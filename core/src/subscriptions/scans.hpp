@@ -68,7 +68,7 @@ class TableScan {
 struct ScanStep {
   bool more{false};
   /// The step found an id at or before the tail, which fan_out() would have missed.
-  bool was_needed{false};
+  bool found_missed_event{false};
 };
 
 /// Runs one step of a scan in a read transaction of its own. The transaction may run again, so the step works on a copy
@@ -81,7 +81,7 @@ ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& f
   const auto step = [&](Transaction& txn) {
     result.more = (next = scan).step(txn, ids = {});
     const auto is_passed = [&](Id id) { return txn.head.tail && !txn.tables.is_before(*txn.head.tail, id); };
-    result.was_needed = std::any_of(ids.begin(), ids.end(), is_passed);
+    result.found_missed_event = std::any_of(ids.begin(), ids.end(), is_passed);
   };
   read_txn(store, catalog, step, first);
   scan = next;
@@ -95,7 +95,7 @@ void fan_out_all(IEventRepository& store, Catalog& catalog);
 void record_existing_events(IEventRepository& store);
 /// Marks the existing events for subscriptions that an earlier release has added (Definition::newest), if `catalog` has
 /// any.
-void upgrade(IEventRepository& store, Catalog& catalog);
+void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog);
 
 /// Returns the events that may still need fan-out, as far as a bounded search finds them.
 [[nodiscard]] Ids events_awaiting_fan_out(Transaction& txn);

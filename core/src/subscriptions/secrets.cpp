@@ -12,8 +12,8 @@ namespace waybill {
 namespace {
 
 constexpr std::string_view kSecretPrefix = "whsec_";
-constexpr std::string_view kSecretDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-constexpr int kNewSecretDigits = 44;  // They make 33 bytes, which need no padding.
+constexpr std::string_view kSecretBase64Alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr int kNewSecretBase64Length = 44;  // They make 33 bytes, which need no padding.
 
 /// Throws ConfigError unless the secret has the form that a relay needs to open the destination.
 void require_signing_secret(std::string_view secret) {
@@ -21,7 +21,7 @@ void require_signing_secret(std::string_view secret) {
   const std::string_view digits = coded.substr(0, coded.find_last_not_of('=') + 1);
   const std::size_t bytes = digits.size() * 6 / 8;
   if (!secret.starts_with(kSecretPrefix) || coded.size() % 4 != 0 || coded.size() - digits.size() > 2 ||
-      digits.find_first_not_of(kSecretDigits) != std::string_view::npos || bytes < 24 || bytes > 64)
+      digits.find_first_not_of(kSecretBase64Alphabet) != std::string_view::npos || bytes < 24 || bytes > 64)
     throw ConfigError("secret: must be whsec_ and 24 to 64 bytes in base64");
 }
 
@@ -32,7 +32,7 @@ void retire_old_secret(Subscription& subscription) {
 
 /// Refuses a rotation while the previous one still overlaps. At most two secrets sign, and Waybill can't know which of
 /// them the receiver has.
-void require_no_overlap(const Subscription& subscription, Timestamp now) {
+void require_old_secret_expired(const Subscription& subscription, Timestamp now) {
   if (subscription.old_secret.empty() || subscription.old_secret_until <= now) return;
   throw ConfigError("overlap: the secret before the last rotation signs until " +
                     format_short(subscription.old_secret_until) +
@@ -45,7 +45,8 @@ void require_no_overlap(const Subscription& subscription, Timestamp now) {
 
 std::string new_webhook_secret(const std::function<std::uint32_t()>& random) {
   std::string secret{kSecretPrefix};
-  for (int digit = 0; digit < kNewSecretDigits; ++digit) secret += kSecretDigits[random() % kSecretDigits.size()];
+  for (int digit = 0; digit < kNewSecretBase64Length; ++digit)
+    secret += kSecretBase64Alphabet[random() % kSecretBase64Alphabet.size()];
   return secret;
 }
 
@@ -62,7 +63,7 @@ void rotate_webhook_secret(Subscription& subscription, std::string secret, Durat
   if (overlap < Duration{0}) throw ConfigError("overlap: must not be negative");
   const std::string old = subscription.secret;
   if (old == secret) return;  // A repeated request must not end the overlap.
-  if (overlap > Duration{0}) require_no_overlap(subscription, now);
+  if (overlap > Duration{0}) require_old_secret_expired(subscription, now);
   set_webhook_secret(subscription, std::move(secret));
   retire_old_secret(subscription);
   if (old.empty() || overlap == Duration{0}) return;

@@ -12,13 +12,13 @@
 
 namespace waybill::subscribed {
 
-void TransportOnDemand::try_to_open() try {
+void LazyTransport::try_to_open() try {
   if (!transport_ && !open_error_) open_now();
 } catch (const std::exception& error) {
   open_error_ = error.what();
 }
 
-bool TransportOnDemand::share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
+bool LazyTransport::share_poller(std::shared_ptr<IPoller>& poller, const std::function<void()>& on_ready) {
   if (has_poller_) return true;
   ISender* const sender = window_sender();
   if (!transport_) return true;
@@ -27,33 +27,33 @@ bool TransportOnDemand::share_poller(std::shared_ptr<IPoller>& poller, const std
   return has_poller_;
 }
 
-std::vector<Outcome> TransportOnDemand::deliver(std::span<const Event> events, Duration budget) {
+std::vector<Outcome> LazyTransport::deliver(std::span<const Event> events, Duration budget) {
   try_to_open();
   if (!transport_) throw TransportError(std::exchange(open_error_, std::nullopt).value_or(""));
   return transport_->deliver(events, budget);
 }
 
-ISender* TransportOnDemand::window_sender() {
+ISender* LazyTransport::window_sender() {
   try_to_open();
   return transport_ ? transport_->window_sender() : nullptr;
 }
 
 /// Only the thread in run() uses this.
 struct SenderLoop::LoopState {
-  std::unordered_map<const Dispatcher*, Member> members;
-  std::vector<const Dispatcher*> turns;                     ///< These get a turn before the next wait.
+  std::unordered_map<const Dispatcher*, DispatcherPtr> active_dispatchers;
+  std::vector<const Dispatcher*> run_queue;                 ///< These get a turn before the next wait.
   std::multimap<Duration, const Dispatcher*> rate_wakeups;  ///< At these times a rate lets an event begin.
   /// Nothing tells a sender of a pause or an interrupt, so all dispatchers get a turn periodically. This is the time of
   /// the next such round.
-  Duration next_periodic_turn_at{steady_time() + kInterruptLook};
+  Duration next_advance_all_at{steady_time() + kInterruptLook};
   std::shared_ptr<IPoller> poller;
 };
 
-bool SenderLoop::add(Member dispatcher) {
+bool SenderLoop::add(DispatcherPtr dispatcher) {
   std::unique_lock lock(mutex_);
   added_dispatchers_.push_back(std::move(dispatcher));
   if (!std::exchange(is_running_, true)) return true;
-  was_added_.notify_one();
+  dispatcher_added_.notify_one();
   const std::shared_ptr<IPoller> poller = added_dispatchers_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
@@ -68,7 +68,7 @@ void SenderLoop::note_ready(const Dispatcher* key) {
   if (poller) poller->wake();
 }
 
-std::vector<SenderLoop::Member> SenderLoop::take_blocking() {
+std::vector<SenderLoop::DispatcherPtr> SenderLoop::take_blocking_dispatchers() {
   const std::lock_guard lock(mutex_);
   return std::exchange(blocking_dispatchers_, {});
 }
@@ -81,57 +81,57 @@ bool SenderLoop::take_pending_dispatchers(LoopState& running) {
     poller_ = running.poller;
   else
     running.poller = poller_.lock();
-  for (Member& dispatcher : std::exchange(added_dispatchers_, {})) {
-    const Dispatcher* const key = running.turns.emplace_back(dispatcher.get());
-    running.members[key] = std::move(dispatcher);
+  for (DispatcherPtr& dispatcher : std::exchange(added_dispatchers_, {})) {
+    const Dispatcher* const key = running.run_queue.emplace_back(dispatcher.get());
+    running.active_dispatchers[key] = std::move(dispatcher);
   }
-  running.turns.insert(running.turns.end(), ready_dispatchers_.begin(), ready_dispatchers_.end());
+  running.run_queue.insert(running.run_queue.end(), ready_dispatchers_.begin(), ready_dispatchers_.end());
   ready_dispatchers_.clear();
-  is_running_ = !running.members.empty();
+  is_running_ = !running.active_dispatchers.empty();
   return is_running_;
 }
 
-void SenderLoop::take_turn(LoopState& running, const Dispatcher* key) {
-  const auto member = running.members.find(key);
-  if (member == running.members.end()) return;
-  const Member dispatcher = member->second;
+void SenderLoop::advance_dispatcher(LoopState& running, const Dispatcher* key) {
+  const auto member = running.active_dispatchers.find(key);
+  if (member == running.active_dispatchers.end()) return;
+  const DispatcherPtr dispatcher = member->second;
   if (!transport_of(*dispatcher).share_poller(running.poller, [this, key] { note_ready(key); })) {
-    running.members.erase(member);
+    running.active_dispatchers.erase(member);
     std::unique_lock lock(mutex_);
     blocking_dispatchers_.push_back(dispatcher);
     lock.unlock();
     return dispatcher->options().on_outcomes();  // The next step hands it out.
   }
   if (!dispatcher->deliver(Duration{0}))
-    running.members.erase(member);
+    running.active_dispatchers.erase(member);
   else if (const std::optional<Duration> wait = dispatcher->route_window().window().time_to_paced_start())
     running.rate_wakeups.emplace(steady_time() + *wait, key);
 }
 
 void SenderLoop::run() {
   LoopState running;
-  auto& [members, turns, rate_wakeups, next_periodic_turn_at, poller] = running;
+  auto& [active_dispatchers, run_queue, rate_wakeups, next_advance_all_at, poller] = running;
   while (take_pending_dispatchers(running)) {
     const Duration now = steady_time();
     for (; !rate_wakeups.empty() && rate_wakeups.begin()->first <= now; rate_wakeups.erase(rate_wakeups.begin()))
-      turns.push_back(rate_wakeups.begin()->second);
-    if (now >= next_periodic_turn_at) {
-      next_periodic_turn_at = now + kInterruptLook;
-      for (const auto& [key, dispatcher] : members) turns.push_back(key);
+      run_queue.push_back(rate_wakeups.begin()->second);
+    if (now >= next_advance_all_at) {
+      next_advance_all_at = now + kInterruptLook;
+      for (const auto& [key, dispatcher] : active_dispatchers) run_queue.push_back(key);
     }
     std::unordered_set<const Dispatcher*> served;
-    for (const Dispatcher* key : std::exchange(turns, {}))
-      if (served.insert(key).second) take_turn(running, key);
+    for (const Dispatcher* key : std::exchange(run_queue, {}))
+      if (served.insert(key).second) advance_dispatcher(running, key);
     if (!take_pending_dispatchers(running)) return;
     const Duration next =
-        rate_wakeups.empty() ? next_periodic_turn_at : std::min(next_periodic_turn_at, rate_wakeups.begin()->first);
-    const Duration wait = turns.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
+        rate_wakeups.empty() ? next_advance_all_at : std::min(next_advance_all_at, rate_wakeups.begin()->first);
+    const Duration wait = run_queue.empty() ? std::max(Duration{0}, next - steady_time()) : Duration{0};
     // Without a poller, only destinations that can't be opened are left, and their rates make them wait.
     if (poller) {
       poller->poll(wait);
     } else {
       std::unique_lock lock(mutex_);
-      was_added_.wait_for(lock, wait, [this] { return !added_dispatchers_.empty(); });
+      dispatcher_added_.wait_for(lock, wait, [this] { return !added_dispatchers_.empty(); });
     }
   }
 }

@@ -12,10 +12,10 @@ namespace waybill::subscribed {
 /// A transport that opens a subscription's destination at its first use. That happens on the delivering thread, so a
 /// destination that opens slowly or not at all does not hold up the relay's own thread. Thread-compatible, except that
 /// any thread may call shares_thread().
-class TransportOnDemand final : public ITransport {
+class LazyTransport final : public ITransport {
  public:
   /// With `may_share`, the SenderLoop serves this transport until its sender turns out to need a thread of its own.
-  TransportOnDemand(std::function<std::unique_ptr<ITransport>()> open, bool may_share)
+  LazyTransport(std::function<std::unique_ptr<ITransport>()> open, bool may_share)
       : open_(std::move(open)), shares_thread_(may_share) {}
 
   /// Throws what opening throws.
@@ -40,8 +40,8 @@ class TransportOnDemand final : public ITransport {
 };
 
 /// The dispatcher must be a subscription's.
-[[nodiscard]] inline TransportOnDemand& transport_of(const Dispatcher& dispatcher) {
-  return static_cast<TransportOnDemand&>(*dispatcher.routes().front().transport);
+[[nodiscard]] inline LazyTransport& transport_of(const Dispatcher& dispatcher) {
+  return static_cast<LazyTransport&>(*dispatcher.routes().front().transport);
 }
 
 /// An event loop that delivers for all subscriptions whose senders never block. Thread-safe.
@@ -52,30 +52,30 @@ class TransportOnDemand final : public ITransport {
 /// the caller when to call run().
 class SenderLoop {
  public:
-  using Member = std::shared_ptr<Dispatcher>;
+  using DispatcherPtr = std::shared_ptr<Dispatcher>;
 
   /// Adds a dispatcher that has events to deliver. Returns true if the loop is not running, so that the caller must
   /// have a thread call run().
-  [[nodiscard]] bool add(Member dispatcher);
+  [[nodiscard]] bool add(DispatcherPtr dispatcher);
   /// Returns when no window has anything under way or waiting.
   void run();
   /// Returns the dispatchers whose senders have turned out to block. The caller must deliver for them.
-  [[nodiscard]] std::vector<Member> take_blocking();
+  [[nodiscard]] std::vector<DispatcherPtr> take_blocking_dispatchers();
 
  private:
   struct LoopState;
 
   [[nodiscard]] bool take_pending_dispatchers(LoopState& running);
-  void take_turn(LoopState& running, const Dispatcher* key);
+  void advance_dispatcher(LoopState& running, const Dispatcher* key);
   void note_ready(const Dispatcher* key);
 
   std::mutex mutex_;
-  std::condition_variable was_added_;
+  std::condition_variable dispatcher_added_;
   bool is_running_{false};
-  std::vector<Member> added_dispatchers_;
+  std::vector<DispatcherPtr> added_dispatchers_;
   /// These dispatchers may have been destroyed, so the pointers serve only as keys.
   std::vector<const Dispatcher*> ready_dispatchers_;
-  std::vector<Member> blocking_dispatchers_;
+  std::vector<DispatcherPtr> blocking_dispatchers_;
   /// The senders own the poller, so its connections are closed with the last sender.
   std::weak_ptr<IPoller> poller_;
 };

@@ -18,11 +18,11 @@ namespace waybill {
 namespace {
 
 constexpr std::size_t kLongestSubscriptionName = 64;
-constexpr std::size_t kMostConditions = 1000;
-constexpr std::size_t kLongestCondition = 1000;
-constexpr std::size_t kLongestDestination = 64U << 10;
+constexpr std::size_t kMaxFilterConditions = 1000;
+constexpr std::size_t kMaxFilterConditionBytes = 1000;
+constexpr std::size_t kMaxDestinationUrlBytes = 64U << 10;
 
-bool is_wanted(const std::vector<std::string>& globs, std::string_view text) noexcept {
+bool matches_globs_or_unfiltered(const std::vector<std::string>& globs, std::string_view text) noexcept {
   return globs.empty() ||
          std::any_of(globs.begin(), globs.end(), [&](const std::string& glob) { return glob_match(glob, text); });
 }
@@ -57,18 +57,19 @@ std::string MemberMatch::to_string() const {
   return text + "=" + glob;
 }
 
-bool MemberMatch::matches(const EventContent& event) const { return subscribed::EventMembers(event).meets(*this); }
+bool MemberMatch::matches(const EventContent& event) const { return subscribed::EventJsonFields(event).meets(*this); }
 
 bool Interest::wants_kind(const EventContent& event) const noexcept {
   if (event.event_type == kUnreadableType && std::count(event_types.begin(), event_types.end(), kUnreadableType) == 0)
     return false;
-  return is_wanted(topics, event.topic ? std::string_view{*event.topic} : std::string_view{}) &&
-         is_wanted(event_types, event.event_type) && is_wanted(channels, event.publish_channel) &&
-         is_wanted(aggregate_types, event.aggregate_type);
+  return matches_globs_or_unfiltered(topics, event.topic ? std::string_view{*event.topic} : std::string_view{}) &&
+         matches_globs_or_unfiltered(event_types, event.event_type) &&
+         matches_globs_or_unfiltered(channels, event.publish_channel) &&
+         matches_globs_or_unfiltered(aggregate_types, event.aggregate_type);
 }
 
 bool Interest::wants(const EventContent& event) const {
-  return wants_kind(event) && subscribed::EventMembers(event).meets_all(members);
+  return wants_kind(event) && subscribed::EventJsonFields(event).meets_all(members);
 }
 
 bool Subscription::is_webhook() const noexcept {
@@ -90,7 +91,7 @@ void require_valid(const Subscription& subscription) {
                 "'" + utf8::for_message(name) +
                     "' is not 1 to 64 letters, digits, '.', '_' and '-' that start with a letter or digit");
   require_field(!subscription.to.empty(), "to", "a destination is needed; give its URL");
-  require_text("to", subscription.to, kLongestDestination);
+  require_text("to", subscription.to, kMaxDestinationUrlBytes);
   const SubscriptionFilter& wants = subscription.wants;
   std::vector<std::string> members;
   members.reserve(wants.members.size());
@@ -101,8 +102,8 @@ void require_valid(const Subscription& subscription) {
                                                           {"type", &wants.event_types},
                                                           {"aggregate_type", &wants.aggregate_types},
                                                           {"where", &members}}}) {
-    require_field(globs->size() <= kMostConditions, field, "more than " + std::to_string(kMostConditions));
-    for (const std::string& glob : *globs) require_text(field, glob, kLongestCondition);
+    require_field(globs->size() <= kMaxFilterConditions, field, "more than " + std::to_string(kMaxFilterConditions));
+    for (const std::string& glob : *globs) require_text(field, glob, kMaxFilterConditionBytes);
   }
   try {
     for (const std::string& member : members) (void)MemberMatch::parse(member);

@@ -21,12 +21,12 @@ namespace waybill::subscribed {
 namespace {
 
 constexpr Duration kPeriodicInterval = std::chrono::minutes{1};
-constexpr Duration kLongestPause = std::chrono::seconds{5};
-constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kLongestPause};
-constexpr Pacing kDuePacing{10, std::chrono::milliseconds{100}, kLongestPause};
-constexpr Pacing kPendingPacing{50, std::chrono::milliseconds{1500}, kLongestPause};
-constexpr Pacing kDeliveryPacing{20, std::chrono::milliseconds{500}, kLongestPause};
-constexpr Pacing kTablePacing{50, std::chrono::milliseconds{1500}, kLongestPause};
+constexpr Duration kMaxScanPause = std::chrono::seconds{5};
+constexpr Pacing kRefreshPacing{10, std::chrono::milliseconds{50}, kMaxScanPause};
+constexpr Pacing kDueScanPacing{10, std::chrono::milliseconds{100}, kMaxScanPause};
+constexpr Pacing kPendingScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
+constexpr Pacing kDeliveryScanPacing{20, std::chrono::milliseconds{500}, kMaxScanPause};
+constexpr Pacing kTableScanPacing{50, std::chrono::milliseconds{1500}, kMaxScanPause};
 
 std::function<double()> thread_safe_random(std::function<double()> random) {
   return [random = std::move(random), mutex = std::make_shared<std::mutex>()] {
@@ -60,7 +60,7 @@ class SubscriptionRelay::Impl {
   void open();
   Step step(std::size_t room, bool is_running);
   void look_everywhere() {
-    for_each_scan([](auto& scan) { scan.hurry(); });
+    for_each_scan([](auto& scan) { scan.restart_unthrottled(); });
     refresh_pacer_.make_due();
   }
   [[nodiscard]] std::size_t under_way() const noexcept { return open_leases_.size(); }
@@ -70,7 +70,7 @@ class SubscriptionRelay::Impl {
     for (const auto& [id, lease] : open_leases_) (lease->dispatcher.get()->*tell)();
   }
   [[nodiscard]] bool is_any_down() const {
-    return std::any_of(workers_.busy().begin(), workers_.busy().end(),
+    return std::any_of(workers_.with_work().begin(), workers_.with_work().end(),
                        [](const auto& one) { return one.second->has_work() && one.second->gate().is_down(); });
   }
 
@@ -83,22 +83,22 @@ class SubscriptionRelay::Impl {
     visit(delivery_scan_);
     visit(table_scan_);
   }
-  void follow_clock(Timestamp now);
+  void handle_clock_step(Timestamp now);
   [[nodiscard]] bool is_heartbeat_due() const;
-  bool write_with_heartbeat(const subscribed::Work& work);
+  bool write_with_heartbeat(const subscribed::TransactionBody& work);
   void update_outage_watch();
-  void follow_gates();
+  void apply_gate_changes();
   void follow(Transaction& txn);
   void refresh_due_times(Transaction& txn);
-  [[nodiscard]] bool collect_due(bool all);
+  [[nodiscard]] bool collect_outcomes(bool all);
   [[nodiscard]] bool has_work_to_write(std::size_t room);
   void exchange(Transaction& txn, ExchangeOutcome& done, std::size_t room, bool is_running);
   void apply_committed(ExchangeOutcome& done, Step& step);
-  void renew(subscribed::LeaseChange& change, Step& step);
+  void apply_lease_change(subscribed::LeaseChange& change, Step& step);
   void schedule_delivery(const std::shared_ptr<Dispatcher>& dispatcher, Step& step);
   void schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step);
   void scan();
-  void expire_some();
+  void expire_delivery_batch();
   void run_periodic_tasks();
   void set_next_due(Step& step, std::size_t room, Timestamp now);
 
@@ -109,7 +109,7 @@ class SubscriptionRelay::Impl {
   subscribed::Catalog catalog_;
   subscribed::SenderLoop sender_loop_;  ///< Senders refer to it, so it is declared before those who own them.
   subscribed::OpenLeases open_leases_;  ///< Only steps change the map, and they hold the mutex for that.
-  subscribed::Expiry expiry_;
+  subscribed::DeliveryExpirer expiry_;
   subscribed::Workers workers_{context_, open_leases_, expiry_};
   std::mutex mutex_;
   bool is_stopping_{false};  ///< The mutex guards this flag.
@@ -119,12 +119,12 @@ class SubscriptionRelay::Impl {
   bool are_due_times_stale_{false};  ///< Others have written since the last refresh.
   bool has_more_to_fan_out_{false};  ///< fan_out() has more to do.
   subscribed::Ids ids_for_fan_out_;  ///< Scans have found these ids for fan_out().
-  std::optional<std::int64_t> commits_;
+  std::optional<std::int64_t> commit_count_;
   const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
-  subscribed::PacedScan<subscribed::DueScan> due_scan_{subscribed::kDuePacing, stopwatch_};
-  subscribed::PacedScan<subscribed::PendingScan> pending_scan_{subscribed::kPendingPacing, stopwatch_};
-  subscribed::PacedScan<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryPacing, stopwatch_};
-  subscribed::PacedScan<subscribed::TableScan> table_scan_{subscribed::kTablePacing, stopwatch_};
+  subscribed::PacedScan<subscribed::DueScan> due_scan_{subscribed::kDueScanPacing, stopwatch_};
+  subscribed::PacedScan<subscribed::PendingScan> pending_scan_{subscribed::kPendingScanPacing, stopwatch_};
+  subscribed::PacedScan<subscribed::DeliveryScan> delivery_scan_{subscribed::kDeliveryScanPacing, stopwatch_};
+  subscribed::PacedScan<subscribed::TableScan> table_scan_{subscribed::kTableScanPacing, stopwatch_};
   Pacer refresh_pacer_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_tasks_due_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
   // The number of expired deliveries that were not logged yet.
@@ -143,7 +143,7 @@ void SubscriptionRelay::Impl::open() {
 
 // The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
 // the future.
-void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
+void SubscriptionRelay::Impl::handle_clock_step(Timestamp now) {
   const ClockReading clock = clock_step_detector_.read(now, time());
   if (clock.has_stepped_back()) {
     periodic_tasks_due_at_ = Duration::min();
@@ -155,13 +155,13 @@ void SubscriptionRelay::Impl::follow_clock(Timestamp now) {
 }
 
 bool SubscriptionRelay::Impl::is_heartbeat_due() const {
-  const auto is_due = [now = time()](const auto& one) { return now >= one.second->heartbeat_at; };
+  const auto is_due = [now = time()](const auto& one) { return now >= one.second->next_heartbeat_at; };
   return std::any_of(open_leases_.begin(), open_leases_.end(), is_due);
 }
 
 // Any write extends the leases, so that a lease need outlast only one wait for the store's lock. All are extended when
 // the first is due, so that hundreds of slow deliveries share one transaction.
-bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work) {
+bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::TransactionBody& work) {
   const Duration length = context_.options.relay.claim.lease;
   std::optional<Duration> extended;
   const bool has_any = write_txn(store_, catalog_, [&](Transaction& txn) {
@@ -171,13 +171,13 @@ bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::Work& work)
     txn.load_progress(leased);
     const std::string& owner = context_.options.relay.claim.owner;
     for (const Id id : leased)
-      if (subscribed::holds(txn.progress(id), *open_leases_.at(id), owner))
-        txn.change_progress(id).change_lease(owner).time = Lease::starting(txn.now, length);
+      if (subscribed::is_lease_still_stored(txn.progress(id), *open_leases_.at(id), owner))
+        txn.edit_progress(id).find_or_add_lease(owner).time = Lease::starting(txn.now, length);
     work(txn);
   });
   if (!has_any) extended = time();  // No subscription is left, and so no lease.
   for (const auto& [id, lease] : open_leases_)
-    if (extended) lease->heartbeat_at = *extended + Lease::heartbeat_interval(length);
+    if (extended) lease->next_heartbeat_at = *extended + Lease::heartbeat_interval(length);
   return has_any;
 }
 
@@ -194,7 +194,7 @@ void SubscriptionRelay::Impl::update_outage_watch() {
 
 // Call it when a gate's state has changed without a delivery by this relay. The end of a failure streak frees the
 // subscription's retries and changes its stored status.
-void SubscriptionRelay::Impl::follow_gates() {
+void SubscriptionRelay::Impl::apply_gate_changes() {
   subscribed::Ids ceased;
   workers_.make_busy_workers_due();
   for (auto& [id, worker] : workers_.all())
@@ -205,7 +205,7 @@ void SubscriptionRelay::Impl::follow_gates() {
     txn.load_progress(ceased);
     for (const Id id : ceased)
       if (const subscribed::SubscriptionProgress* known = txn.progress(id); known != nullptr && known->failing_since)
-        txn.change_progress(id).failing_since.reset();
+        txn.edit_progress(id).failing_since.reset();
   });
 }
 
@@ -213,17 +213,18 @@ void SubscriptionRelay::Impl::follow_gates() {
 void SubscriptionRelay::Impl::refresh_due_times(Transaction& txn) {
   if (!are_due_times_stale_ || !refresh_pacer_.is_due()) return;
   refresh_pacer_.begin();
-  for (const auto& [id, when] : txn.tables.next_times()) workers_.set_work_at(id, std::min(workers_.work_at(id), when));
+  for (const auto& [id, when] : txn.tables.next_times())
+    workers_.set_next_work_at(id, std::min(workers_.next_work_at(id), when));
   are_due_times_stale_ = false;
   refresh_pacer_.end();
 }
 
 // Returns whether there are outcomes to record.
-bool SubscriptionRelay::Impl::collect_due(bool all) {
+bool SubscriptionRelay::Impl::collect_outcomes(bool all) {
   bool has_any = false;
   for (const auto& [id, lease] : open_leases_) {
     RouteWindow& window = lease->dispatcher->route_window();
-    (void)window.tend();
+    (void)window.check_slow_deliveries();
     if (all || window.has_due_outcomes()) lease->collect(time());
     has_any = has_any || !lease->done.settlements.empty();
   }
@@ -242,16 +243,16 @@ bool SubscriptionRelay::Impl::has_work_to_write(std::size_t room) {
 }
 
 SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_running) {
-  const bool has_outcomes = collect_due(!is_running);
+  const bool has_outcomes = collect_outcomes(!is_running);
   const Timestamp begun = store_.now();
-  follow_clock(begun);
+  handle_clock_step(begun);
   if (is_heartbeat_due()) write_with_heartbeat([](Transaction&) {});
   // Outages are stored before outcomes, or a crash could leave a destination paused with no event left to probe it.
-  if (has_subscriptions_ && is_running && outages_.look(store_, time())) follow_gates();
+  if (has_subscriptions_ && is_running && outages_.look(store_, time())) apply_gate_changes();
   if (has_subscriptions_ && !is_running) outages_.last_look(store_);
   if (is_running && has_subscriptions_) {
     run_periodic_tasks();
-    expire_some();
+    expire_delivery_batch();
     scan();
   }
   const std::function<bool()>& may_deliver = context_.options.relay.may_deliver;
@@ -260,7 +261,7 @@ SubscriptionRelay::Step SubscriptionRelay::Impl::step(std::size_t room, bool is_
   Step step;
   workers_.count_slots();
   if (has_outcomes || (is_running && (has_more_to_fan_out_ || !ids_for_fan_out_.empty() || has_work_to_write(room)))) {
-    (void)collect_due(true);  // Those that are not due yet share the commit.
+    (void)collect_outcomes(true);  // Those that are not due yet share the commit.
     ExchangeOutcome done;
     has_subscriptions_ = write_with_heartbeat([&](Transaction& txn) { exchange(txn, done = {}, room, is_running); });
     apply_committed(done, step);
@@ -287,20 +288,20 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, 
   leases.settle(!is_running);
   for (const Id id : done.settled)
     if (is_ahead(open_leases_.at(id)->claim.time, txn.now)) periodic_tasks_due_at_ = Duration::min();
-  done.found = ids_for_fan_out_;
+  done.fan_out_ids_left = ids_for_fan_out_;
   if (is_running) {
     refresh_due_times(txn);
     txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
-    done.more_events = subscribed::fan_out(txn, done.found);
+    done.has_more_to_fan_out = subscribed::fan_out(txn, done.fan_out_ids_left);
     for (const std::set<Id>* ids : {&txn.given, &done.settled})
-      for (const Id id : *ids) workers_.set_work_at(id, Timestamp{});
-    // The clock may have been set since follow_clock(), as while this transaction waited for its lock.
+      for (const Id id : *ids) workers_.set_next_work_at(id, Timestamp{});
+    // The clock may have been set since handle_clock_step(), as while this transaction waited for its lock.
     if (room > 0)
       leases.claim(workers_.next_to_claim(done, txn.now), room, workers_.slots(),
                    clock_step_detector_.read(txn.now, time()).unstepped);
   }
-  done.more_events = done.more_events || txn.has_noted_changes;
-  done.unwanted = txn.unwanted;
+  done.has_more_to_fan_out = done.has_more_to_fan_out || txn.has_enqueued_changed_events;
+  done.unmatched_event_count = txn.unmatched_event_count;
   done.turn = txn.head.turn + (txn.changed ? 1 : 0);
 }
 
@@ -308,13 +309,13 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, 
 void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step) {
   StepResult& result = step.result;
   ITelemetry& telemetry = context_.telemetry;
-  for (const auto& [lease, place] : done.died) {
+  for (const auto& [lease, place] : done.dead_lettered) {
     const std::string_view name = lease->dispatcher->name_of(0);
-    const Outcomes::Origin& origin = lease->done.origins[place];
+    const PendingSettlements::Origin& origin = lease->done.origins[place];
     telemetry.count("events_dead_total", {name, origin.event_type}, 1);
     undelivered_log_.add_dead(name, origin.event_no, lease->done.settlements[place].reason);
   }
-  result.dead = done.died.size();
+  result.dead = done.dead_lettered.size();
   for (const auto& lease : done.recovered) {
     result.recovered += lease->claim.events.size();
     for (const Event& event : lease->claim.events)
@@ -329,7 +330,7 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
                                           std::to_string(count) +
                                           " outcomes were recorded; they may be delivered again");
   }
-  if (done.unwanted != 0) telemetry.count("events_unwanted_total", {}, done.unwanted);
+  if (done.unmatched_event_count != 0) telemetry.count("events_unwanted_total", {}, done.unmatched_event_count);
   for (const auto& [id, lease] : open_leases_) {
     if (has_subscriptions_ && !done.settled.contains(id)) continue;
     add(result, lease->done.counts);
@@ -337,18 +338,18 @@ void SubscriptionRelay::Impl::apply_committed(ExchangeOutcome& done, Step& step)
     lease->done = {.observer = std::move(lease->done.observer)};
     lease->history = {};
   }
-  for (const auto& [id, when] : done.work_at) workers_.set_work_at(id, when);
-  for (auto& [id, change] : done.changes) renew(change, step);
+  for (const auto& [id, when] : done.next_work_at) workers_.set_next_work_at(id, when);
+  for (auto& [id, change] : done.changes) apply_lease_change(change, step);
   {
     const std::lock_guard lock(mutex_);
-    std::erase_if(open_leases_, [](const auto& one) { return one.second->is_over(); });
+    std::erase_if(open_leases_, [](const auto& one) { return one.second->is_fully_settled(); });
   }
   last_seen_turn_ = done.turn;
-  has_more_to_fan_out_ = done.more_events;
-  ids_for_fan_out_ = std::move(done.found);
+  has_more_to_fan_out_ = done.has_more_to_fan_out;
+  ids_for_fan_out_ = std::move(done.fan_out_ids_left);
 }
 
-void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step) {
+void SubscriptionRelay::Impl::apply_lease_change(subscribed::LeaseChange& change, Step& step) {
   OpenLease& lease = *change.lease;
   std::vector<Event> events = std::exchange(change.claim.events, {});
   invariant(change.version >= lease.version, "a lease's fencing token never falls");
@@ -369,7 +370,7 @@ void SubscriptionRelay::Impl::renew(subscribed::LeaseChange& change, Step& step)
   if (events.empty()) return;
   step.result.claimed += events.size();
   lease.claimed_at = change.claimed_at;
-  lease.heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
+  lease.next_heartbeat_at = change.claimed_at + Lease::heartbeat_interval(context_.options.relay.claim.lease);
   const Timestamp now = lease.claim.time + (time() - lease.claimed_at);
   if (lease.dispatcher->take(std::move(events), std::move(change.passes), now, lease.done))
     schedule_delivery(lease.dispatcher, step);
@@ -387,7 +388,7 @@ void SubscriptionRelay::Impl::schedule_delivery(const std::shared_ptr<Dispatcher
 // A webhook that sends batches needs a thread of its own, which shows only when it is opened. If the relay has no
 // thread to spare, the webhook's events are released, and its next claim waits for a thread.
 void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, bool is_running, Step& step) {
-  for (const std::shared_ptr<Dispatcher>& dispatcher : sender_loop_.take_blocking()) {
+  for (const std::shared_ptr<Dispatcher>& dispatcher : sender_loop_.take_blocking_dispatchers()) {
     if (is_running && step.deliveries.size() < room) {
       schedule_delivery(dispatcher, step);
       continue;
@@ -400,10 +401,10 @@ void SubscriptionRelay::Impl::schedule_blocking_deliveries(std::size_t room, boo
 // While fan_out() has enough work, scans take their longest pause, since they would mostly find events that it is about
 // to handle anyway.
 void SubscriptionRelay::Impl::scan() {
-  commits_ = subscribed::tables_of(store_).commits();
+  commit_count_ = subscribed::tables_of(store_).commits();
   for_each_scan([&](auto& scan) {
     if (ids_for_fan_out_.empty() && (!has_more_to_fan_out_ || scan.is_overdue()))
-      scan.step_if_due(store_, catalog_, commits_, !open_leases_.empty(), ids_for_fan_out_);
+      scan.step_if_due(store_, catalog_, commit_count_, !open_leases_.empty(), ids_for_fan_out_);
   });
 }
 
@@ -411,23 +412,23 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
   if (time() < periodic_tasks_due_at_) return;
   periodic_tasks_due_at_ = time() + subscribed::kPeriodicInterval;
   for (auto& [id, worker] : workers_.all()) worker.close_if_unused();
-  subscribed::upgrade(store_, catalog_);
-  expiry_.search(store_, catalog_);
+  subscribed::upgrade_old_subscriptions(store_, catalog_);
+  expiry_.find_overdue(store_, catalog_);
   bool has_later_times = false;
   read_txn(store_, catalog_, [&](Transaction& txn) {
-    has_later_times = is_ahead(txn.head.latest, txn.now) || is_behind(txn.now, txn.head.latest);
+    has_later_times = is_ahead(txn.head.latest_clock_time, txn.now) || is_behind(txn.now, txn.head.latest_clock_time);
   });
   if (!has_later_times) return;
   write_with_heartbeat([&](Transaction& txn) {
     for (const auto& [id, when] : txn.tables.next_times())
       if (workers_.all().contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
         txn.changed = true;
-        workers_.set_work_at(id, Timestamp{});
+        workers_.set_next_work_at(id, Timestamp{});
       }
   });
 }
 
-void SubscriptionRelay::Impl::expire_some() {
+void SubscriptionRelay::Impl::expire_delivery_batch() {
   if (!expiry_.has_work()) return;
   expired_count_ += expiry_.step(store_, catalog_);
   if (expiry_.has_work() || expired_count_ == 0) return;
@@ -447,29 +448,29 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
   result.more = has_more_to_fan_out_ || expiry_.has_work();
   workers_.count_slots();
   for (const auto& [id, lease] : open_leases_) {
-    lease->dispatcher->route_window().expect_more(workers_.work_at(id) <= now);
-    next = std::min(next, by_store_clock(lease->heartbeat_at));
+    lease->dispatcher->route_window().set_store_may_have_more(workers_.next_work_at(id) <= now);
+    next = std::min(next, by_store_clock(lease->next_heartbeat_at));
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
     result.more = result.more || !lease->done.settlements.empty();
   }
   result.limited = are_due_times_stale_;
   // If the next step follows at once, no time is needed, and finding it would cost more than the step.
-  for (auto one = workers_.busy().begin(); one != workers_.busy().end() && !result.more; ++one) {
+  for (auto one = workers_.with_work().begin(); one != workers_.with_work().end() && !result.more; ++one) {
     const Worker& worker = *one->second;
     if (!worker.has_work() || !workers_.has_room(one->first, worker)) continue;
     const Timestamp open = worker.gate().next_time(now);
-    const Timestamp when = std::max(worker.work_at, open);
+    const Timestamp when = std::max(worker.next_work_at, open);
     if (when <= now)
       result.more = result.more || room > 0;
     else
       next = std::min(next, when);
-    result.limited = result.limited || (worker.work_at <= now && open > now && !worker.gate().is_down());
+    result.limited = result.limited || (worker.next_work_at <= now && open > now && !worker.gate().is_down());
   }
   step.work_due = next;
   for_each_scan([&](const auto& scan) {
-    const std::optional<Duration> left = scan.left(commits_);
+    const std::optional<Duration> left = scan.left(commit_count_);
     if (left) next = std::min(next, now + *left);
-    result.more = result.more || scan.is_hurrying();
+    result.more = result.more || scan.is_unthrottled();
   });
   result.next_due = next;
 }

@@ -17,7 +17,7 @@ namespace waybill::subscribed {
 namespace {
 
 /// Returns the store's catalog. Throws as Catalog::get() unless that has the subscription.
-Catalog catalog_with(IEventRepository& store, std::string_view name) {
+Catalog read_catalog_requiring(IEventRepository& store, std::string_view name) {
   Catalog catalog;
   read_catalog(store, catalog);
   (void)catalog.get(name);
@@ -38,7 +38,7 @@ void catch_up_all(IEventRepository& store, Catalog& catalog, std::string_view na
 /// it has changed. Returns the sum.
 std::size_t change_deliveries(IEventRepository& store, std::string_view name, EventFilter filter, StatusSet from,
                               const std::function<std::size_t(Transaction&, Id, const Ids&)>& change) {
-  Catalog catalog = catalog_with(store, name);
+  Catalog catalog = read_catalog_requiring(store, name);
   fan_out_all(store, catalog);  // so that deliveries which no relay has queued yet are among them
   catch_up_all(store, catalog, name);
   std::optional<Ids> coming = Ids{};
@@ -52,7 +52,7 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
     write_txn(store, catalog, [&](Transaction& txn) {
       const Definition& definition = catalog.get(name);
       found = find_delivery_page(txn, definition, filter, page, coming);
-      changed = change(txn, definition.id, ids_in(found.events));
+      changed = change(txn, definition.id, event_ids_of(found.events));
     });
     count += changed;
     page.after_id = found.next;
@@ -62,14 +62,14 @@ std::size_t change_deliveries(IEventRepository& store, std::string_view name, Ev
 }
 
 // Erases the rows of a removed subscription in short transactions. The marks are erased with the last subscription.
-void erase_leftovers(Tables& tables, Id subscription) {
+void erase_removed_subscription_rows(Tables& tables, Id subscription) {
   for (bool more = true; more;)
     tables.write([&] {
-      const Ids queued = events_of(tables.queued(subscription, {kRowsAtOnce}));
-      const Ids held = events_of(tables.held(subscription, {kRowsAtOnce}));
+      const Ids queued = events_of(tables.queued(subscription, {kDeliveriesPerTxn}));
+      const Ids held = events_of(tables.held(subscription, {kDeliveriesPerTxn}));
       const bool was_last = tables.head().empty();
-      const Ids marked = was_last ? tables.marked({4 * kRowsAtOnce}) : Ids{};
-      const Ids changed = was_last ? events_of(tables.queued(Tables::kChanged, {kRowsAtOnce})) : Ids{};
+      const Ids marked = was_last ? tables.marked({4 * kDeliveriesPerTxn}) : Ids{};
+      const Ids changed = was_last ? events_of(tables.queued(Tables::kChanged, {kDeliveriesPerTxn})) : Ids{};
       tables.dequeue(subscription, queued);
       tables.erase_held(subscription, held);
       tables.erase_marks(marked);
@@ -115,10 +115,10 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
     added = catalog.find(subscription.name) == nullptr;
     if (!added) return;
     const Id id = txn.tables.insert({0, subscription.name, Definition{0, subscription, txn.now, start}.text()});
-    SubscriptionProgress& progress = txn.change_progress(id);
+    SubscriptionProgress& progress = txn.edit_progress(id);
     // Until a store has a subscription, routes don't list the events that they claim as changed. So the first
     // subscription must always catch up.
-    if (std::exchange(txn.emptied, false) || start.from != SubscriptionStart::From::now)
+    if (std::exchange(txn.has_no_subscriptions, false) || start.from != SubscriptionStart::From::now)
       progress.catch_up_to = txn.head.tail.value_or(0);
     // A relay may still know a revision of subscriptions that were all removed; ids are not used twice.
     txn.head.revision = std::max(txn.head.revision + 1, id << 32U);
@@ -148,7 +148,7 @@ bool Subscriptions::change(std::string_view name, const std::function<void(Subsc
     after.subscription.name = name;
     if (after.subscription == before->subscription) return;
     require_valid(after.subscription);
-    txn.redefine(after);
+    txn.save_definition(after);
   });
   return found;
 }
@@ -166,17 +166,17 @@ bool Subscriptions::remove(std::string_view name) {
     erase_history(txn.tables, definition->id);
     ++txn.head.revision;
     txn.changed = true;
-    txn.emptied = catalog.all().size() == 1;
+    txn.has_no_subscriptions = catalog.all().size() == 1;
   });
   if (!removed) return false;
   forget_destination(store_, Outage::key_of_subscription(std::string(name)));
-  erase_leftovers(tables_of(store_), *removed);
+  erase_removed_subscription_rows(tables_of(store_), *removed);
   return true;
 }
 
 bool Subscriptions::resume(std::string_view name, std::string_view by) {
   bool was_paused = false;
-  (void)subscribed::catalog_with(store_, name);
+  (void)subscribed::read_catalog_requiring(store_, name);
   const bool was_down = resume_destination(store_, Outage::key_of_subscription(std::string(name)), by);
   (void)change(name, [&](Subscription& one) { was_paused = std::exchange(one.paused, std::nullopt).has_value(); });
   return was_paused || was_down;
@@ -185,10 +185,10 @@ bool Subscriptions::resume(std::string_view name, std::string_view by) {
 std::vector<Delivery> Subscriptions::deliveries_of(const Event& event) {
   using namespace subscribed;
   if (event.archived) return {};
-  return collect<Delivery>(store_, [&](Transaction& txn, std::vector<Delivery>& deliveries) {
-    Marks marks = marks_among(txn.tables, std::span(&event.id, 1));
+  return collect_in_read_txn<Delivery>(store_, [&](Transaction& txn, std::vector<Delivery>& deliveries) {
+    FanOutRecords marks = read_fan_out_records(txn.tables, std::span(&event.id, 1));
     for (const Definition* one : possible_recipients(txn, std::span(&event, 1), marks)) {
-      auto known = deliveries_among(txn, *one, std::span(&event, 1), marks);
+      auto known = deliveries_for_events(txn, *one, std::span(&event, 1), marks);
       if (known.empty()) continue;
       Delivery& delivery = deliveries.emplace_back(known[event.id]);
       delivery.subscription = one->subscription.name;
@@ -205,7 +205,7 @@ std::vector<Event> Subscriptions::query(std::string_view name, const EventFilter
 std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filter) {
   using namespace subscribed;
   constexpr std::size_t kBytesAtOnce = 4U << 20;
-  Catalog catalog = catalog_with(store_, name);
+  Catalog catalog = read_catalog_requiring(store_, name);
   // What is new goes to all subscriptions first, and in order.
   std::optional<Id> last;
   read_txn(store_, catalog, [&](Transaction& txn) {
@@ -215,7 +215,7 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
   // Stores differ in whether ids with the highest bit set come first or last, so only those alike are compared.
   const auto is_newer = [&](const Event& event) { return (event.id < 0) == (last < 0) && event.id > last; };
   std::size_t count = 0;
-  Page page{kRowsAtOnce, false, std::nullopt, true, kBytesAtOnce};
+  Page page{kDeliveriesPerTxn, false, std::nullopt, true, kBytesAtOnce};
   for (bool more = last.has_value(); more;) {
     std::size_t queued = 0;
     // The search takes no write lock, because only a few events among millions may match.
@@ -228,8 +228,8 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
     write_txn(store_, catalog, [&](Transaction& txn) {
       const Definition& definition = catalog.get(name);
       std::vector<Event> chosen = events;
-      Marks marks = marks_among(txn.tables, ids_in(events));
-      const auto deliveries = deliveries_among(txn, definition, events, marks);
+      FanOutRecords marks = read_fan_out_records(txn.tables, event_ids_of(events));
+      const auto deliveries = deliveries_for_events(txn, definition, events, marks);
       std::erase_if(chosen, [&](Event event) {
         const auto delivery = deliveries.find(event.id);
         if (delivery == deliveries.end()) return has_state_conditions(filter);
@@ -245,12 +245,12 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
 
 std::size_t Subscriptions::requeue(std::string_view name, const EventFilter& filter) {
   using namespace subscribed;
-  const auto revive = [](Transaction& txn, Id id, const Ids& events) {
+  const auto retry_now = [](Transaction& txn, Id id, const Ids& events) {
     const std::vector<Held> held = txn.tables.held_among(id, events);
-    Queue(txn, id).revive(held);
+    Queue(txn, id).retry_now(held);
     return held.size();
   };
-  return change_deliveries(store_, name, filter, transition(Command::requeue).from, revive);
+  return change_deliveries(store_, name, filter, transition(Command::requeue).from, retry_now);
 }
 
 std::size_t Subscriptions::cancel(std::string_view name, const EventFilter& filter) { return cancel(name, filter, {}); }

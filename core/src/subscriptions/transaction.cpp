@@ -30,8 +30,9 @@ void Catalog::refresh(Tables& tables, const SharedSubscriptionState& head) {
   filters_.rebuild(definitions_);
   needs_payloads_ = std::any_of(definitions_.begin(), definitions_.end(),
                                 [](const Definition& one) { return !one.subscription.wants.members.empty(); });
-  has_ordered_ = std::any_of(definitions_.begin(), definitions_.end(),
-                             [](const Definition& one) { return one.subscription.order == Ordering::aggregate; });
+  has_ordered_subscription_ = std::any_of(definitions_.begin(), definitions_.end(), [](const Definition& one) {
+    return one.subscription.order == Ordering::aggregate;
+  });
 }
 
 const Definition* Catalog::find(std::string_view name) const {
@@ -53,7 +54,7 @@ const Definition& Catalog::get(std::string_view name) const {
 void Catalog::find_recipients(const Event& event, Ids& recipients) {
   recipients.clear();
   for (const std::size_t at : filters_.matching(definitions_, event))
-    if (definitions_[at].reaches(event)) recipients.push_back(definitions_[at].id);
+    if (definitions_[at].may_receive_new_event(event)) recipients.push_back(definitions_[at].id);
 }
 
 const SubscriptionProgress* Transaction::progress(Id subscription) {
@@ -77,7 +78,7 @@ void Transaction::load_all_progress() {
   load_progress(std::move(all));
 }
 
-std::map<Id, Timestamp> Transaction::with_deliveries() {
+std::map<Id, Timestamp> Transaction::subscriptions_with_backlog() {
   std::map<Id, Timestamp> found;
   for (const auto& [id, oldest] : tables.oldest_times())
     if (catalog.find(id) != nullptr) {
@@ -87,13 +88,13 @@ std::map<Id, Timestamp> Transaction::with_deliveries() {
   return found;
 }
 
-void Transaction::redefine(const Definition& definition) {
+void Transaction::save_definition(const Definition& definition) {
   tables.define(definition.id, definition.text());
   ++head.revision;
   changed = true;
 }
 
-SubscriptionProgress& Transaction::change_progress(Id subscription) {
+SubscriptionProgress& Transaction::edit_progress(Id subscription) {
   (void)progress(subscription);
   std::optional<SubscriptionProgress>& known = progresses[subscription];
   changed_progresses.insert(subscription);
@@ -118,14 +119,14 @@ std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp 
     head = SharedSubscriptionState{1, 0, newest.empty() ? std::nullopt : std::optional(newest.front())};
   }
   catalog.refresh(tables, *head);
-  head->see(now);
-  return Transaction{.tables = tables, .catalog = catalog, .head = *head, .now = now, .emptied = is_empty};
+  head->observe_clock(now);
+  return Transaction{.tables = tables, .catalog = catalog, .head = *head, .now = now, .has_no_subscriptions = is_empty};
 }
 
 void save_progress(Transaction& txn) {
   Tables::BySubscription<std::string> states;
   for (const Id id : txn.changed_progresses) {
-    const SubscriptionProgress& progress = txn.change_progress(id);
+    const SubscriptionProgress& progress = txn.edit_progress(id);
     if (progress.catch_up_to)
       txn.tables.set_state(id, progress.text(), true);
     else
@@ -136,7 +137,7 @@ void save_progress(Transaction& txn) {
 
 }  // namespace
 
-bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
+bool read_txn(IEventRepository& store, Catalog& catalog, const TransactionBody& work, bool first) {
   Tables* tables = store.subscription_tables();
   if (tables == nullptr) return false;
   const Timestamp now = store.now();
@@ -149,7 +150,7 @@ bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool 
   return any;
 }
 
-bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first) {
+bool write_txn(IEventRepository& store, Catalog& catalog, const TransactionBody& work, bool first) {
   Tables& tables = tables_of(store);
   const Timestamp now = store.now();
   bool any = false;
@@ -163,7 +164,7 @@ bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool
     if (!txn.changed) return;
     save_progress(txn);
     ++txn.head.turn;
-    tables.set_head(txn.emptied ? std::string{} : txn.head.text());
+    tables.set_head(txn.has_no_subscriptions ? std::string{} : txn.head.text());
   });
   return any;
 }

@@ -25,7 +25,7 @@ class Catalog {
   /// Returns whether any filter has a condition on the payload or the headers, so that fan-out must read payloads.
   [[nodiscard]] bool needs_payloads() const noexcept { return needs_payloads_; }
   /// Returns whether any subscription sets `order` to `aggregate` itself.
-  [[nodiscard]] bool has_ordered() const noexcept { return has_ordered_; }
+  [[nodiscard]] bool has_ordered_subscription() const noexcept { return has_ordered_subscription_; }
   /// Sets `recipients` to the subscriptions that want the event and whose start includes it.
   void find_recipients(const Event& event, Ids& recipients);
 
@@ -33,7 +33,7 @@ class Catalog {
   std::optional<std::int64_t> revision_;
   std::vector<Definition> definitions_;  ///< They are sorted by name.
   bool needs_payloads_{false};
-  bool has_ordered_{false};
+  bool has_ordered_subscription_{false};
   /// For each subscription's id, its index in definitions_.
   std::unordered_map<Id, std::size_t> index_by_id_;
   /// The stored rows from which definitions_ was parsed, in the same order.
@@ -51,8 +51,8 @@ struct Transaction {
   bool changed{false};   ///< Code that writes must set it, so that the head is saved.
   std::set<Id> given{};  ///< These subscriptions have been given something to deliver.
   /// The number of new events that no subscription wanted.
-  std::size_t unwanted{0};
-  bool has_noted_changes{false};  ///< The list of changed events has grown, so fan_out() has work.
+  std::size_t unmatched_event_count{0};
+  bool has_enqueued_changed_events{false};  ///< The list of changed events has grown, so fan_out() has work.
 
   /// Returns a comparison of event ids in the order of the queues.
   [[nodiscard]] auto by_id() const {
@@ -61,35 +61,35 @@ struct Transaction {
 
   /// A state is read once, and saved at the end if it has changed. Returns nullptr if the subscription is gone.
   [[nodiscard]] const SubscriptionProgress* progress(Id subscription);
-  [[nodiscard]] SubscriptionProgress& change_progress(Id subscription);
+  [[nodiscard]] SubscriptionProgress& edit_progress(Id subscription);
   /// Reads these states in one go, ahead of the calls that ask for each.
   void load_progress(Ids subscriptions);
   void load_all_progress();
   /// Returns the subscriptions that may have unfinished deliveries, each with the time before which none was queued.
-  [[nodiscard]] std::map<Id, Timestamp> with_deliveries();
+  [[nodiscard]] std::map<Id, Timestamp> subscriptions_with_backlog();
   /// Saves a changed definition, so that relays follow it.
-  void redefine(const Definition& definition);
+  void save_definition(const Definition& definition);
 
   std::map<Id, std::optional<SubscriptionProgress>> progresses{};
   std::set<Id> changed_progresses{};
-  bool emptied{false};  ///< The store has no subscription at the end of this transaction.
+  bool has_no_subscriptions{false};  ///< The store has no subscription at the end of this transaction.
 };
 
 /// Throws StorageError `invalid` for a store that can keep no subscriptions.
 [[nodiscard]] Tables& tables_of(IEventRepository& store);
 
-using Work = std::function<void(Transaction&)>;
+using TransactionBody = std::function<void(Transaction&)>;
 /// Runs `work` in a transaction, perhaps more than once. If the store has no subscription, it returns false without
 /// running `work`, unless `first` says that the first subscription is being added.
-bool read_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
-bool write_txn(IEventRepository& store, Catalog& catalog, const Work& work, bool first = false);
+bool read_txn(IEventRepository& store, Catalog& catalog, const TransactionBody& work, bool first = false);
+bool write_txn(IEventRepository& store, Catalog& catalog, const TransactionBody& work, bool first = false);
 /// Brings the catalog up to date. Returns false if the store has no subscription.
 inline bool read_catalog(IEventRepository& store, Catalog& catalog) {
   return read_txn(store, catalog, [](Transaction&) {});
 }
 /// Returns the items that `add(txn, items)` finds in a read transaction. Each try at that starts with an empty list.
 template <class Item, class Add>
-[[nodiscard]] std::vector<Item> collect(IEventRepository& store, Add add) {
+[[nodiscard]] std::vector<Item> collect_in_read_txn(IEventRepository& store, Add add) {
   Catalog catalog;
   std::vector<Item> items;
   read_txn(store, catalog, [&](Transaction& txn) {

@@ -12,8 +12,8 @@ namespace {
 
 /// Each claim looks at this many more followers than are known already, up to ten times as many in all. The limits
 /// exist because other writers wait for the claim's transaction, and each follower is kept in memory.
-constexpr std::size_t kFollowersAtOnce = 1000;
-constexpr std::size_t kMostFollowers = 10 * kFollowersAtOnce;
+constexpr std::size_t kNewFollowersReadPerClaim = 1000;
+constexpr std::size_t kMaxFollowersSkipped = 10 * kNewFollowersReadPerClaim;
 
 }  // namespace
 
@@ -25,7 +25,7 @@ void InFlightDeliveries::add(Id event, std::optional<Id> aggregate) {
 std::size_t InFlightDeliveries::followers_to_skip() const {
   return in_flight_aggregates_.empty() || known_aggregates_.empty()
              ? 0
-             : std::min(known_aggregates_.size() + kFollowersAtOnce, kMostFollowers);
+             : std::min(known_aggregates_.size() + kNewFollowersReadPerClaim, kMaxFollowersSkipped);
 }
 
 std::size_t InFlightDeliveries::rows_to_read_for(std::size_t most) const {
@@ -38,27 +38,27 @@ InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::
   const std::size_t asked = rows_to_read_for(most);
   Front front{std::move(rows), false, std::nullopt};
   std::vector<Tables::Queued>& queued = front.queued;
-  if (queued.size() == asked) front.last_seen = queued.back().event;
+  if (queued.size() == asked) front.last_read_id = queued.back().event;
   std::erase_if(queued, [&](const Tables::Queued& one) { return in_flight_events_.contains(one.event); });
   if (followers > 0) learn_aggregates(tables, queued);
   const auto is_follower = [&](const Tables::Queued& one) {
     const auto found = known_aggregates_.find(one.event);
     return found != known_aggregates_.end() && in_flight_aggregates_.contains(found->second);
   };
-  if (followers == kMostFollowers && front.last_seen)
+  if (followers == kMaxFollowersSkipped && front.last_read_id)
     for (const Tables::Queued& one : queued)
       if (is_follower(one))
         front.followers_to_hold.push_back(
             {.event = one.event, .aggregate = known_aggregates_.at(one.event), .queued = one.since});
-  if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_seen) known_aggregates_ = {};
+  if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_read_id) known_aggregates_ = {};
   if (queued.size() >= most) front.followers_to_hold.clear();
-  front.has_more = queued.size() >= most || front.last_seen;
+  front.has_more = queued.size() >= most || front.last_read_id;
   queued.resize(std::min(queued.size(), most));
   return front;
 }
 
 void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables::Queued> queued) {
-  KnownAggregates still_queued;
+  AggregateByEventId still_queued;
   Ids unknown;
   for (const Tables::Queued& one : queued)
     if (auto entry = known_aggregates_.extract(one.event))
@@ -66,9 +66,9 @@ void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables
     else
       unknown.push_back(one.event);
   known_aggregates_ = std::move(still_queued);
-  EventCache without_payloads(tables, EventCache::Reads::events);
+  EventCache without_payloads(tables, EventCache::ReadMode::events);
   for (const Event* event : without_payloads.read(unknown, 0))
-    if (event != nullptr) known_aggregates_.emplace(event->id, aggregate_of(*event));
+    if (event != nullptr) known_aggregates_.emplace(event->id, aggregate_key(*event));
 }
 
 std::vector<Held> InFlightDeliveries::first_due(Tables& tables, Id subscription, Timestamp until,
@@ -84,7 +84,7 @@ std::vector<Held> InFlightDeliveries::first_due(Tables& tables, Id subscription,
   return due;
 }
 
-bool InFlightDeliveries::holds_back(const Held& row) {
+bool InFlightDeliveries::must_wait(const Held& row) {
   if (!in_flight_aggregates_.contains(row.aggregate)) return false;
   known_aggregates_[row.event] = row.aggregate;
   return true;

@@ -12,7 +12,7 @@ namespace waybill::subscribed {
 
 /// Maps the event ids of queued deliveries to their aggregates. It is kept between claims, so that they need not read
 /// the same events again and again.
-using KnownAggregates = std::unordered_map<Id, Id>;
+using AggregateByEventId = std::unordered_map<Id, Id>;
 
 /// The deliveries of one subscription that are in flight, at any relay, during one claim.
 ///
@@ -25,12 +25,12 @@ class InFlightDeliveries {
   struct Front {
     std::vector<Tables::Queued> queued;
     bool has_more;
-    std::optional<Id> last_seen;  ///< It is set if the queue goes on behind this event.
+    std::optional<Id> last_read_id;  ///< It is set if the queue goes on behind this event.
     /// Followers that must become held, because there are too many to see past them.
     std::vector<Held> followers_to_hold{};
   };
 
-  InFlightDeliveries(Ordering ordering, KnownAggregates& known) : ordering_(ordering), known_aggregates_(known) {}
+  InFlightDeliveries(Ordering ordering, AggregateByEventId& known) : ordering_(ordering), known_aggregates_(known) {}
   /// Adds a delivery that is in flight. Pass no aggregate if its event is gone.
   void add(Id event, std::optional<Id> aggregate);
 
@@ -41,7 +41,7 @@ class InFlightDeliveries {
   /// Like ISubscriptionTables::held_by_time(), but leaves out deliveries that are in flight or follow one that is.
   [[nodiscard]] std::vector<Held> first_due(Tables& tables, Id subscription, Timestamp until, std::size_t most) const;
   /// Returns true, and remembers it, if the delivery follows one that is under way.
-  [[nodiscard]] bool holds_back(const Held& row);
+  [[nodiscard]] bool must_wait(const Held& row);
 
  private:
   [[nodiscard]] std::size_t followers_to_skip() const;
@@ -50,7 +50,7 @@ class InFlightDeliveries {
   Ordering ordering_;
   std::unordered_set<Id> in_flight_events_;
   std::unordered_set<Id> in_flight_aggregates_;  ///< It is empty without ordering.
-  KnownAggregates& known_aggregates_;
+  AggregateByEventId& known_aggregates_;
 };
 
 }  // namespace waybill::subscribed

@@ -28,7 +28,7 @@ bool has_failed_deliveries(IEventRepository& store, Id subscription, const Failu
     may_have = rows.size() == kSample;
     if (may_have) return;
     std::erase_if(rows, [&](const Held& row) { return !has_begun(row) || (row.dead && !counts_dead); });
-    for (const Event& event : events_among(txn.tables, {}, events_of(rows), false))
+    for (const Event& event : read_events_by_ids(txn.tables, {}, events_of(rows), false))
       may_have = may_have || unit.has(event);
   });
   return may_have;
@@ -72,7 +72,8 @@ Worker::~Worker() {
 bool Worker::follow(const Definition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
   subscription_id_ = definition.id;
-  const bool is_tried = std::exchange(seen_try_count_, definition.tries) != definition.tries;
+  const bool is_tried =
+      std::exchange(seen_probe_request_count_, definition.probe_request_count) != definition.probe_request_count;
   const auto& configured = context_.options.configured;
   const auto own = std::find_if(configured.begin(), configured.end(),
                                 [&](const auto& one) { return one.first.name == stored.name; });
@@ -80,19 +81,20 @@ bool Worker::follow(const Definition& definition, Timestamp now) {
   Subscription next = is_own ? own->first : stored;
   next.configured = is_own;
   next.paused.reset();
-  const bool was_served = std::exchange(is_served_, !stored.paused && (next.configured || !stored.configured));
+  const bool was_served =
+      std::exchange(is_served_by_this_relay_, !stored.paused && (next.configured || !stored.configured));
   const bool is_changed = gate_ == nullptr || next != subscription_;
-  const bool is_reopened = is_served_ && (is_tried || !was_served);
+  const bool is_reopened = is_served_by_this_relay_ && (is_tried || !was_served);
   if (is_changed) {
     if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
     gate_ = policy_of(next).make_gate();
     dispatcher_.reset();
     subscription_ = std::move(next);
-    gate_->set_probing(probing_of(context_.options.relay, retry_policy(), true));
+    gate_->set_probing(probing_rules_for(context_.options.relay, retry_policy(), true));
   } else if (is_reopened) {
     gate_->try_now(now);
   }
-  gate_->set_paused(!is_served_);
+  gate_->set_paused(!is_served_by_this_relay_);
   return is_changed || is_reopened;
 }
 
@@ -134,7 +136,7 @@ RetryPolicy Worker::retry_policy() const {
   const Subscription& one = subscription_;
   if (!one.retry.empty()) return RetryPolicy::parse(one.retry);
   const bool suits = !one.is_webhook() || (context_.options.retry.attempts() != 0 && !one.attempts);
-  return suits ? context_.options.retry : RetryPolicy::parse(kWebhookRetry);
+  return suits ? context_.options.retry : RetryPolicy::parse(kDefaultWebhookRetryPolicy);
 }
 
 void Worker::make_dispatcher(Timestamp now) {
@@ -146,8 +148,8 @@ void Worker::make_dispatcher(Timestamp now) {
   std::vector<Route> routes(1);
   Route& route = routes.front();
   route.name = "subscription:" + one.name;
-  route.transport = std::make_unique<TransportOnDemand>(
-      [open = context_.options.open, one, now] { return open(one, now); }, may_share_thread());
+  route.transport = std::make_unique<LazyTransport>([open = context_.options.open, one, now] { return open(one, now); },
+                                                    may_share_thread());
   route.retry = retry_policy();
   route.gate = gate_;
   if (one.deadline) route.budget = std::min(*one.deadline, options.delivery_budget);

@@ -36,9 +36,9 @@ class Worker {
   void close_if_unused();
 
   /// Returns false if the subscription is paused, or belongs to the configuration of other relays.
-  [[nodiscard]] bool is_served() const noexcept { return is_served_; }
+  [[nodiscard]] bool is_served_by_this_relay() const noexcept { return is_served_by_this_relay_; }
   /// Returns whether it is served and may have something to deliver, now or later.
-  [[nodiscard]] bool has_work() const noexcept { return is_served_ && work_at != kNoWork; }
+  [[nodiscard]] bool has_work() const noexcept { return is_served_by_this_relay_ && next_work_at != kNoWork; }
   [[nodiscard]] const Subscription& subscription() const noexcept { return subscription_; }
   [[nodiscard]] Gate& gate() const noexcept { return *gate_; }
   [[nodiscard]] OutageWatch::Destination destination() const;
@@ -46,16 +46,18 @@ class Worker {
   /// Returns whether its deliveries go to the SenderLoop, and not to a thread of their own.
   [[nodiscard]] bool shares_thread() const;
   /// Returns whether the dispatcher is still that of the definition.
-  [[nodiscard]] bool uses(const Dispatcher& dispatcher) const noexcept { return dispatcher_.get() == &dispatcher; }
+  [[nodiscard]] bool is_current_dispatcher(const Dispatcher& dispatcher) const noexcept {
+    return dispatcher_.get() == &dispatcher;
+  }
 
   static constexpr Timestamp kNoWork = Timestamp::max();
-  Timestamp work_at{kNoWork};  ///< A claim before this time would find nothing.
+  Timestamp next_work_at{kNoWork};  ///< A claim before this time would find nothing.
   std::uint64_t turn{0};
-  std::int64_t last_served{
+  std::int64_t last_claim_turn{
       0};  ///< SharedSubscriptionState::turn at its last claim. The worker that has waited longest goes first.
   /// Its last claim met held deliveries or an expired lease, which need SQL statements for this subscription alone.
-  bool needs_separate_statements{false};
-  KnownAggregates aggregates{};
+  bool needs_unbatched_claim{false};
+  AggregateByEventId aggregates{};
   /// The last claim had Claim::has_deferred_deliveries, so the next one examines a full batch even if the window has
   /// less room.
   bool examines_full_batch{false};
@@ -68,9 +70,9 @@ class Worker {
   const WorkerContext& context_;
   Subscription subscription_;  ///< Its `paused` is always empty.
   Id subscription_id_{0};
-  bool is_served_{false};
+  bool is_served_by_this_relay_{false};
   bool was_used_since_check_{false};
-  std::uint64_t seen_try_count_{0};  ///< Definition::tries had this value when last seen.
+  std::uint64_t seen_probe_request_count_{0};  ///< Definition::tries had this value when last seen.
   /// The number of secrets with which the dispatcher signs.
   std::size_t signing_secret_count_{0};
   std::shared_ptr<Gate> gate_;

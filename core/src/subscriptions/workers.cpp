@@ -19,20 +19,20 @@ void Workers::follow(Transaction& txn) {
     const auto is_removed = [&](const auto& one) { return txn.catalog.find(one.first) == nullptr; };
     std::erase_if(workers_with_work_, is_removed);
     std::erase_if(workers_by_id_, is_removed);
-    destinations_ = std::move(destinations);
+    changed_destinations_ = std::move(destinations);
   }
   if (ids_to_check_for_work_.empty()) return;
-  const std::map<Id, Timestamp> with_deliveries = txn.with_deliveries();
+  const std::map<Id, Timestamp> subscriptions_with_backlog = txn.subscriptions_with_backlog();
   txn.load_progress(ids_to_check_for_work_);
   for (const Id id : ids_to_check_for_work_)
     if (const SubscriptionProgress* progress = txn.progress(id);
-        with_deliveries.contains(id) || (progress != nullptr && progress->catch_up_to))
-      set_work_at(id, Timestamp{});
+        subscriptions_with_backlog.contains(id) || (progress != nullptr && progress->catch_up_to))
+      set_next_work_at(id, Timestamp{});
   ids_to_check_for_work_.clear();
 }
 
 std::optional<std::vector<OutageWatch::Destination>> Workers::take_destinations() {
-  return std::exchange(destinations_, std::nullopt);
+  return std::exchange(changed_destinations_, std::nullopt);
 }
 
 void Workers::clear() {
@@ -41,15 +41,15 @@ void Workers::clear() {
   revision_.reset();
 }
 
-Timestamp Workers::work_at(Id id) const {
+Timestamp Workers::next_work_at(Id id) const {
   const auto worker = workers_with_work_.find(id);
-  return worker != workers_with_work_.end() ? worker->second->work_at : Worker::kNoWork;
+  return worker != workers_with_work_.end() ? worker->second->next_work_at : Worker::kNoWork;
 }
 
-void Workers::set_work_at(Id id, Timestamp when) {
+void Workers::set_next_work_at(Id id, Timestamp when) {
   const auto worker = workers_by_id_.find(id);
   if (worker == workers_by_id_.end()) return;
-  worker->second.work_at = when;
+  worker->second.next_work_at = when;
   if (when == Worker::kNoWork)
     workers_with_work_.erase(id);
   else
@@ -57,11 +57,11 @@ void Workers::set_work_at(Id id, Timestamp when) {
 }
 
 void Workers::make_busy_workers_due() {
-  for (auto& [id, worker] : workers_with_work_) worker->work_at = Timestamp{};
+  for (auto& [id, worker] : workers_with_work_) worker->next_work_at = Timestamp{};
 }
 
 void Workers::count_slots() {
-  slots_ = SharedSlots(most_slots_);
+  slots_ = SharedSlots(max_shared_connections_);
   for (const auto& [id, lease] : open_leases_) slots_.take(SharedSlots::used_by(*lease->dispatcher));
 }
 
@@ -71,13 +71,13 @@ bool Workers::has_room(Id id, const Worker& worker) const {
   const auto open = open_leases_.find(id);
   if (open == open_leases_.end()) return has_slots(0);
   Dispatcher& dispatcher = *open->second->dispatcher;
-  if (open->second->is_lost || !worker.uses(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
+  if (open->second->is_lost || !worker.is_current_dispatcher(dispatcher)) return dispatcher.held() == 0 && has_slots(0);
   return dispatcher.route_window().room().events > 0 && has_slots(SharedSlots::used_by(dispatcher));
 }
 
 bool Workers::can_claim(Id id, const Worker& worker, Timestamp now) const {
-  return worker.work_at <= now && worker.is_served() && !expiry_.awaits(id) && worker.gate().next_time(now) <= now &&
-         has_room(id, worker);
+  return worker.next_work_at <= now && worker.is_served_by_this_relay() && !expiry_.has_overdue_deliveries(id) &&
+         worker.gate().next_time(now) <= now && has_room(id, worker);
 }
 
 bool Workers::can_claim_any(Timestamp now) const {
@@ -86,22 +86,23 @@ bool Workers::can_claim_any(Timestamp now) const {
 }
 
 // The subscriptions take turns, so one with a backlog gets no more claims than one with a single event.
-std::vector<Leases::Ready> Workers::next_to_claim(const ExchangeOutcome& done, Timestamp now) const {
-  using Ready = Leases::Ready;
-  std::vector<Ready> due;
+std::vector<Leases::DueSubscription> Workers::next_to_claim(const ExchangeOutcome& done, Timestamp now) const {
+  using DueSubscription = Leases::DueSubscription;
+  std::vector<DueSubscription> due;
   for (const auto& [id, worker] : workers_with_work_)
-    if (worker->work_at <= now) due.push_back({id, worker});
-  std::stable_sort(due.begin(), due.end(),
-                   [](const Ready& a, const Ready& b) { return a.worker->last_served < b.worker->last_served; });
-  std::vector<Ready> chosen;
+    if (worker->next_work_at <= now) due.push_back({id, worker});
+  std::stable_sort(due.begin(), due.end(), [](const DueSubscription& a, const DueSubscription& b) {
+    return a.worker->last_claim_turn < b.worker->last_claim_turn;
+  });
+  std::vector<DueSubscription> chosen;
   std::size_t separate_count = 0;
-  for (auto one = due.begin(); one != due.end() && chosen.size() < kMostClaims; ++one) {
-    if (one->worker->needs_separate_statements && separate_count == kMaxSeparateClaims) continue;
+  for (auto one = due.begin(); one != due.end() && chosen.size() < kMaxClaimsPerTxn; ++one) {
+    if (one->worker->needs_unbatched_claim && separate_count == kMaxUnbatchedClaims) continue;
     const auto open = open_leases_.find(one->id);
     const bool is_unsettled =
         open != open_leases_.end() && !open->second->done.settlements.empty() && !done.settled.contains(one->id);
     if (is_unsettled || !can_claim(one->id, *one->worker, now)) continue;
-    separate_count += one->worker->needs_separate_statements ? 1 : 0;
+    separate_count += one->worker->needs_unbatched_claim ? 1 : 0;
     chosen.push_back(*one);
   }
   return chosen;

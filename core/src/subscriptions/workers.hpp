@@ -14,7 +14,7 @@ namespace waybill::subscribed {
 class Workers {
  public:
   /// The arguments must outlive it.
-  Workers(const WorkerContext& context, const OpenLeases& open, const Expiry& expiry)
+  Workers(const WorkerContext& context, const OpenLeases& open, const DeliveryExpirer& expiry)
       : context_(context), open_leases_(open), expiry_(expiry) {}
 
   /// Adopts the transaction's definitions, and finds out which of the changed subscriptions have work.
@@ -26,10 +26,10 @@ class Workers {
 
   [[nodiscard]] std::map<Id, Worker>& all() noexcept { return workers_by_id_; }
   /// Returns the workers that may have work, now or later.
-  [[nodiscard]] const std::map<Id, Worker*>& busy() const noexcept { return workers_with_work_; }
-  /// These three read or set Worker::work_at, and keep busy() in step with it. An unknown id has no work.
-  [[nodiscard]] Timestamp work_at(Id id) const;
-  void set_work_at(Id id, Timestamp when);
+  [[nodiscard]] const std::map<Id, Worker*>& with_work() const noexcept { return workers_with_work_; }
+  /// These three read or set Worker::next_work_at, and keep with_work() in step with it. An unknown id has no work.
+  [[nodiscard]] Timestamp next_work_at(Id id) const;
+  void set_next_work_at(Id id, Timestamp when);
   void make_busy_workers_due();
 
   /// Counts the slots that the open leases use now. The methods below go by that count.
@@ -40,22 +40,22 @@ class Workers {
   [[nodiscard]] bool can_claim_any(Timestamp now) const;
   /// Returns the subscriptions that a transaction should claim for, the longest waiting first. `done` is what it has
   /// settled so far.
-  [[nodiscard]] std::vector<Leases::Ready> next_to_claim(const ExchangeOutcome& done, Timestamp now) const;
+  [[nodiscard]] std::vector<Leases::DueSubscription> next_to_claim(const ExchangeOutcome& done, Timestamp now) const;
 
  private:
   [[nodiscard]] bool can_claim(Id id, const Worker& worker, Timestamp now) const;
 
   const WorkerContext& context_;
   const OpenLeases& open_leases_;
-  const Expiry& expiry_;
+  const DeliveryExpirer& expiry_;
   /// The SharedSubscriptionState::revision from whose definitions the workers were made.
   std::optional<std::int64_t> revision_;
   std::map<Id, Worker> workers_by_id_;
   std::map<Id, Worker*> workers_with_work_;
   Ids ids_to_check_for_work_;  ///< These are new, changed or resumed, and the store has yet to say if they have work.
-  std::optional<std::vector<OutageWatch::Destination>> destinations_;
-  const std::size_t most_slots_{detail::most_shared_connections()};
-  SharedSlots slots_{most_slots_};
+  std::optional<std::vector<OutageWatch::Destination>> changed_destinations_;
+  const std::size_t max_shared_connections_{detail::most_shared_connections()};
+  SharedSlots slots_{max_shared_connections_};
 };
 
 }  // namespace waybill::subscribed

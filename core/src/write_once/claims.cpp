@@ -1,6 +1,6 @@
 // The half of write_once::Connection that hands events to the relay. A write-once relay "chooses" new events by only
 // reading them, where a "usual" claim updates their rows (connection.hpp). Each call of claim() goes one of two ways:
-// - Without a partition lease, or while the relay must claim, exchange_as_usual() passes the call on to the store.
+// - Without a partition lease, or while the relay must claim, exchange_via_store() passes the call on to the store.
 // - Otherwise claim_in_held_partitions() alternates between choosing new events, which writes nothing, and a real claim
 //   that is restricted to "timed" events, which are retries and delayed events.
 
@@ -14,7 +14,7 @@ namespace {
 
 using Scope = ClaimRestriction::Scope;
 
-constexpr Duration kShortWait = std::chrono::milliseconds{50};
+constexpr Duration kRetryChoiceInterval = std::chrono::milliseconds{50};
 constexpr std::size_t kMaxRememberedAggregates = 2000;
 
 void rescan_within(ClaimResult& result, Duration wait) {
@@ -25,16 +25,16 @@ void rescan_within(ClaimResult& result, Duration wait) {
 }  // namespace
 
 ClaimResult Connection::claim(const ClaimRequest& request) {
-  std::optional<ExchangeResult> usual = exchange_as_usual({}, request);
+  std::optional<ExchangeResult> usual = exchange_via_store({}, request);
   ClaimResult result = usual ? std::move(usual->claimed) : claim_in_held_partitions(request);
-  if (request.probe && !result.events.empty()) leave_routes_that_are_down();
+  if (request.probe && !result.events.empty()) release_down_route_partitions();
   return result;
 }
 
 ExchangeResult Connection::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   const bool has_chosen = has_write_once_event(settlements);
   if (!has_chosen)
-    if (std::optional<ExchangeResult> usual = exchange_as_usual(settlements, request)) return std::move(*usual);
+    if (std::optional<ExchangeResult> usual = exchange_via_store(settlements, request)) return std::move(*usual);
   ExchangeResult result{settle(settlements), {}};
   // Don't claim in the same call if an event was released or fenced. Its row is unchanged, so it would come back with
   // the same token, and the caller would mistake it for the one that was just settled.
@@ -50,14 +50,14 @@ ExchangeResult Connection::exchange(std::span<const Settlement> settlements, con
   return result;
 }
 
-void Connection::leave_routes_that_are_down() {
+void Connection::release_down_route_partitions() {
   const auto locked = lock();
-  shared_->leave_routes_that_are_down(*inner_);
+  shared_->release_down_route_partitions(*inner_);
 }
 
 InFlightEvent* Connection::find_in_flight(const Token& token) const {
-  const auto found = active_work_.flights.find(token.id);
-  return found != active_work_.flights.end() && found->second.token == token ? &found->second : nullptr;
+  const auto found = active_work_.in_flight_events.find(token.id);
+  return found != active_work_.in_flight_events.end() && found->second.token == token ? &found->second : nullptr;
 }
 
 bool Connection::has_write_once_event(std::span<const Settlement> settlements) const {
@@ -69,28 +69,28 @@ bool Connection::has_write_once_event(std::span<const Settlement> settlements) c
 
 // A usual claim sees only the rows. It is not safe while some rows say pending although their events are delivered or
 // in flight, because it would take those events again.
-bool Connection::may_claim_as_usual(const ClaimRequest& request) const {
+bool Connection::is_store_claim_safe(const ClaimRequest& request) const {
   return !active_work_.unwritten.oldest() &&
-         std::none_of(active_work_.flights.begin(), active_work_.flights.end(), [&](const auto& one) {
+         std::none_of(active_work_.in_flight_events.begin(), active_work_.in_flight_events.end(), [&](const auto& one) {
            const EventKeys& keys = one.second.keys;
            return one.second.is_unclaimed() && accepts(request.routes, keys.publish_channel, keys.topic);
          });
 }
 
-bool Connection::must_claim(Timestamp time) const {
-  return shared_->must_claim() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod);
+bool Connection::must_claim_rows(Timestamp time) const {
+  return shared_->must_claim_rows() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod);
 }
 
 /// Passes the settlements and the claim on to the store. If new events are to be taken without a claim instead, it only
 /// maintains the lease and returns nullopt.
-std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Settlement> settlements,
-                                                            ClaimRequest request) {
+std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Settlement> settlements,
+                                                             ClaimRequest request) {
   auto locked = lock();
   const Timestamp time = now();
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
   const std::size_t route = shared_->route_of(request);
   std::optional<std::string> unleased_note = shared_->maintain_lease(*inner_, request, time);
-  if (!unleased_note && must_claim(time) && !may_claim_as_usual(request)) {
+  if (!unleased_note && must_claim_rows(time) && !is_store_claim_safe(request)) {
     locked.unlock();
     claim_in_flight_rows(Duration{0});
     locked.lock();
@@ -100,16 +100,16 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
     restriction.allows = [&unleased_note](std::string_view note) { return note == *unleased_note; };
   } else {
     request.partitions.bits &= shared_->lease.held(route).bits;
-    if (!must_claim(time) || request.partitions.bits == 0 || !may_claim_as_usual(request)) return std::nullopt;
+    if (!must_claim_rows(time) || request.partitions.bits == 0 || !is_store_claim_safe(request)) return std::nullopt;
     std::vector needed(route + 1, Partitions{0});
     needed[route] = request.partitions;
     restriction = shared_->fenced(Scope::all, std::move(needed));
   }
   request.restriction = &restriction;
-  active_work_.usual_claims.push_back(&request.routes);
+  active_work_.running_store_claims.push_back(&request.routes);
   const auto end_claim = [&] {
     locked.lock();
-    std::erase(active_work_.usual_claims, &request.routes);
+    std::erase(active_work_.running_store_claims, &request.routes);
     shared_->queue.mark_stale();
   };
   locked.unlock();
@@ -124,7 +124,7 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
   shared_->record_claim(request, result.claimed, time);
   if (std::any_of(settlements.begin(), settlements.end(),
                   [](const Settlement& one) { return is_failure(one.command); }))
-    active_work_.claimed_at.clear();
+    active_work_.last_claim_by_aggregate.clear();
   remember_claimed(request, result.claimed, time);
   if (!unleased_note && !shared_->lease.held(route).all())
     rescan_within(result.claimed, WriteOnce::Shared::kLeaseCheckInterval);
@@ -135,10 +135,11 @@ std::optional<ExchangeResult> Connection::exchange_as_usual(std::span<const Sett
 // Remembers which aggregates a usual claim has just taken. Without this, their later events would look stuck to the
 // next choice, which would report head-of-line blocking and cause one usual claim after another.
 void Connection::remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time) {
-  if (request.ordering != Ordering::aggregate || shared_->must_claim()) return;
-  if (active_work_.claimed_at.size() > kMaxRememberedAggregates) active_work_.claimed_at.clear();
+  if (request.ordering != Ordering::aggregate || shared_->must_claim_rows()) return;
+  if (active_work_.last_claim_by_aggregate.size() > kMaxRememberedAggregates)
+    active_work_.last_claim_by_aggregate.clear();
   for (const Event& event : result.events)
-    active_work_.claimed_at[aggregate_hash(event.aggregate_type, event.aggregate_id)] = time;
+    active_work_.last_claim_by_aggregate[aggregate_hash(event.aggregate_type, event.aggregate_id)] = time;
 }
 
 // Returns events from the partitions that the relay holds. Timed and new events take turns and never share a batch,
@@ -147,22 +148,22 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   auto locked = lock();
   const std::size_t route = shared_->route_of(request);
   // The workers of all routes share one list, which would otherwise be made anew for each.
-  const Partitions listed{request.partitions.bits & shared_->held_of_any_route().bits};
+  const Partitions listed{request.partitions.bits & shared_->partitions_held_by_any_route().bits};
   request.partitions.bits &= shared_->lease.held(route).bits;
   const Timestamp time = now();
   const std::optional<Timestamp> due = shared_->queue.first_due();
-  const bool is_timed_turn = !std::exchange(last_claim_took_timed_, false) && due &&
-                             (*due <= time || !is_recent(last_timed_claim_at_, time, std::chrono::seconds{1}));
+  const bool is_timed_turn = !std::exchange(took_retry_or_delayed_last_, false) && due &&
+                             (*due <= time || !is_recent(retry_or_delayed_claim_at_, time, std::chrono::seconds{1}));
   locked.unlock();
   ClaimResult timed = is_timed_turn ? claim_retries_and_delayed(request) : ClaimResult{};
-  if (last_claim_took_timed_) return timed;
+  if (took_retry_or_delayed_last_) return timed;
 
   bool has_read_store = is_timed_turn && request.partitions.bits != 0;
   ClaimResult result = choose(request, listed, has_read_store);
   locked.lock();
   const bool has_timed = shared_->queue.first_due().has_value();
   if (!shared_->lease.held(route).all()) rescan_within(result, WriteOnce::Shared::kLeaseCheckInterval);
-  if (active_work_.unwritten.has_locked()) rescan_within(result, kLongestLockedPause);
+  if (active_work_.unwritten.has_locked_rows()) rescan_within(result, kMaxLockedRowRetryDelay);
   result.limited = result.limited || !shared_->lease.share(route).is_whole;
   locked.unlock();
   if (!result.events.empty() || !result.dead.empty()) {
@@ -170,7 +171,7 @@ ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
     return result;
   }
   if (has_timed && !is_timed_turn) timed = claim_retries_and_delayed(request);
-  if (last_claim_took_timed_) return timed;
+  if (took_retry_or_delayed_last_) return timed;
   // wait_for_work() reports commits since the last claim or list. Without a list here, it would report the same commits
   // again and again.
   if (!has_read_store) (void)table_.list_new({.limit = 1});
@@ -186,16 +187,16 @@ ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   request.restriction = &restriction;
   auto locked = lock();
   // Taking turns with full batches of new events, this gives retries and delayed events about their usual share.
-  if (shared_->is_behind)
+  if (shared_->has_backlog)
     request.limit = std::clamp<std::size_t>(request.limit * request.retry_percent / 50, 1, request.limit);
   locked.unlock();
   ClaimResult result = inner_->claim(request);
-  last_timed_claim_at_ = now();
-  last_claim_took_timed_ = !result.events.empty() || !result.dead.empty();
-  result.more = result.more || last_claim_took_timed_;
+  retry_or_delayed_claim_at_ = now();
+  took_retry_or_delayed_last_ = !result.events.empty() || !result.dead.empty();
+  result.more = result.more || took_retry_or_delayed_last_;
   result.at_rest = false;
   locked.lock();
-  shared_->record_claim(request, result, *last_timed_claim_at_);
+  shared_->record_claim(request, result, *retry_or_delayed_claim_at_);
   return result;
 }
 
@@ -208,10 +209,10 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
   // The lease may have changed since the request was narrowed to it.
   if (request.partitions.bits == 0 || (request.partitions.bits & ~shared_->lease.held(route).bits) != 0) return result;
   const Timestamp time = now();
-  const Timestamp sent = shared_->position_time(table_, time);
-  if (std::exchange(full_scan_, request.full_scan) != request.full_scan) shared_->queue.forget();
-  Choice choice =
-      must_claim(time) ? Choice{.waits = true} : shared_->queue.choose(*inner_, request, listed, active_work_, time);
+  const Timestamp sent = shared_->next_replay_position_time(table_, time);
+  if (std::exchange(seen_full_scan_count_, request.full_scan) != request.full_scan) shared_->queue.discard_list();
+  ChosenEvents choice = must_claim_rows(time) ? ChosenEvents{.should_wait = true}
+                                              : shared_->queue.choose(*inner_, request, listed, active_work_, time);
   has_read_store = has_read_store || choice.listed;
   if (choice.head_of_line_blocked) shared_->head_of_line_blocked_at = head_of_line_blocked_at_ = time;
   const CommandInput input{Command::claim, sent, request.owner, 0, request.lease, {}, {}};
@@ -219,27 +220,29 @@ ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, b
     const Completion completion{event.id, fingerprint_of_number(event.event_no, event.version), sent};
     if (!apply(event, input)) choice.needs_claim = true;
     event.update_time = sent;
-    active_work_.flights.emplace(event.id, InFlightEvent{EventKeys(event), route, token_of(event), completion, this});
+    active_work_.in_flight_events.emplace(event.id,
+                                          InFlightEvent{EventKeys(event), route, token_of(event), completion, this});
   }
   result.events = std::move(choice.events);
   result.more = choice.more;
-  result.limited = choice.waits;
-  if (choice.waits) result.rescan_in = choice.waits_for_own ? kSearchInterval : kShortWait;
-  shared_->is_behind =
-      result.events.size() == request.limit || choice.more || (choice.waits && !choice.head_of_line_blocked);
+  result.limited = choice.should_wait;
+  if (choice.should_wait)
+    result.rescan_in = choice.waits_for_own_deliveries ? kHiddenEventSearchInterval : kRetryChoiceInterval;
+  shared_->has_backlog =
+      result.events.size() == request.limit || choice.more || (choice.should_wait && !choice.head_of_line_blocked);
   shared_->record_claim(request, result, time);
   if (result.events.empty()) return result;
   // The previous holder of the partitions may have been crashed by one of these events. Such an event must use up its
   // attempts, and only an expired claim counts as an attempt, so the first batch after a takeover is claimed.
-  const bool follows_crash = std::exchange(takeovers_, shared_->takeovers) != shared_->takeovers;
+  const bool follows_crash = std::exchange(seen_takeover_count_, shared_->takeover_count) != shared_->takeover_count;
   locked.unlock();
-  if (follows_crash || choice.needs_claim) claim_chosen(request, result);
+  if (follows_crash || choice.needs_claim) claim_rows_of_chosen_events(request, result);
   return result;
 }
 
 /// Claims the rows of the chosen events, and replaces the events in `result` by the claimed ones. If a row can't be
 /// claimed, the later events of its aggregate are released again, so that they don't overtake it.
-void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) {
+void Connection::claim_rows_of_chosen_events(const ClaimRequest& request, ClaimResult& result) {
   std::vector<std::int64_t> ids;
   ids.reserve(result.events.size());
   for (const Event& event : result.events) ids.push_back(event.id);
@@ -248,17 +251,17 @@ void Connection::claim_chosen(const ClaimRequest& request, ClaimResult& result) 
     std::map<std::uint64_t, std::int64_t> gaps;
     std::vector<Settlement> behind_gaps;
     for (const std::int64_t id : ids) {
-      InFlightEvent& flight = active_work_.flights.at(id);
+      InFlightEvent& flight = active_work_.in_flight_events.at(id);
       if (flight.claimed) {
         flight.token = *flight.claimed;
-        flight.replaced = false;
+        flight.is_row_replaced = false;
         if (request.ordering == Ordering::aggregate && gaps.contains(flight.keys.aggregate))
           behind_gaps.push_back({flight.token, Command::release, std::nullopt, {}});
         continue;
       }
       gaps.emplace(flight.keys.aggregate, id);
       shared_->queue.give_back(id, flight.keys);
-      active_work_.flights.erase(id);
+      active_work_.in_flight_events.erase(id);
     }
     return behind_gaps;
   };
@@ -291,10 +294,10 @@ ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const st
   std::vector needed(shared_->lease.routes(), Partitions{0});
   std::map<std::int64_t, EventKeys> chosen;
   // At a stop, another connection may give back the events of a worker that is stuck.
-  std::erase_if(ids, [&](std::int64_t id) { return !active_work_.flights.contains(id); });
+  std::erase_if(ids, [&](std::int64_t id) { return !active_work_.in_flight_events.contains(id); });
   if (ids.empty()) return {};
   for (const std::int64_t id : ids) {
-    const InFlightEvent& flight = active_work_.flights.at(id);
+    const InFlightEvent& flight = active_work_.in_flight_events.at(id);
     chosen.emplace(id, flight.keys);
     needed[flight.route].bits |= flight.keys.partition().bits;
   }
@@ -312,11 +315,12 @@ ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const st
   ClaimResult result = inner_->claim(request);
   locked.lock();
   for (const Event& event : result.events) {
-    const auto found = active_work_.flights.find(event.id);
-    if (found == active_work_.flights.end()) continue;
+    const auto found = active_work_.in_flight_events.find(event.id);
+    if (found == active_work_.in_flight_events.end()) continue;
     InFlightEvent& flight = found->second;
     flight.claimed = token_of(event);
-    flight.replaced = flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);
+    flight.is_row_replaced =
+        flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);
   }
   return result;
 }

@@ -39,24 +39,24 @@ class Connection final : public ForwardingRepository {
     /// Successes of unclaimed events, in the order of their replay positions.
     std::vector<std::pair<Completion, std::size_t>> delivered{};
     /// Failures and postponements of unclaimed events. Their rows must be claimed before they can be settled.
-    std::vector<std::size_t> unclaimed{};
+    std::vector<std::size_t> unclaimed_failures{};
     /// Settlements that the store handles itself, mostly because their rows are claimed already.
-    std::vector<std::size_t> usual{};
+    std::vector<std::size_t> via_store{};
     /// The ids of events that were reported as cancelled too late, but turn out never to have been sent.
-    std::vector<std::int64_t> never_begun{};
+    std::vector<std::int64_t> never_sent_ids{};
   };
 
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(shared_->mutex); }
-  void leave_routes_that_are_down();
+  void release_down_route_partitions();
   [[nodiscard]] InFlightEvent* find_in_flight(const Token& token) const;
   [[nodiscard]] bool has_write_once_event(std::span<const Settlement> settlements) const;
-  [[nodiscard]] bool may_claim_as_usual(const ClaimRequest& request) const;
-  [[nodiscard]] bool must_claim(Timestamp time) const;
-  std::optional<ExchangeResult> exchange_as_usual(std::span<const Settlement> settlements, ClaimRequest request);
+  [[nodiscard]] bool is_store_claim_safe(const ClaimRequest& request) const;
+  [[nodiscard]] bool must_claim_rows(Timestamp time) const;
+  std::optional<ExchangeResult> exchange_via_store(std::span<const Settlement> settlements, ClaimRequest request);
   ClaimResult claim_in_held_partitions(ClaimRequest request);
   ClaimResult claim_retries_and_delayed(ClaimRequest request);
   ClaimResult choose(const ClaimRequest& request, Partitions listed, bool& has_read_store);
-  void claim_chosen(const ClaimRequest& request, ClaimResult& result);
+  void claim_rows_of_chosen_events(const ClaimRequest& request, ClaimResult& result);
   ClaimResult claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner);
   void remember_claimed(const ClaimRequest& request, const ClaimResult& result, Timestamp time);
 
@@ -67,35 +67,35 @@ class Connection final : public ForwardingRepository {
 
   SettlementGroups group_settlements(std::span<const Settlement> settlements);
   void write_delivered(std::span<const Settlement> settlements, const SettlementGroups& groups);
-  bool write_some_records();
+  bool write_deferred_row_batch();
   [[nodiscard]] bool may_defer_row_writes(std::size_t events, Timestamp time) const;
-  std::vector<SettleStatus> settle_as_usual(std::span<const Settlement> settlements, const SettlementGroups& groups);
+  std::vector<SettleStatus> settle_via_store(std::span<const Settlement> settlements, const SettlementGroups& groups);
   void claim_rows_of_failed_events(std::span<const Settlement> settlements, SettlementGroups& groups);
   void log_rows_changed_by_others(std::size_t events) const;
   /// Remembers the result for settle() to return, and ends the event's flight unless its row is locked. The caller must
   /// hold the mutex.
   void record_settle_result(const Settlement& settlement, SettleStatus status);
 
-  /// An event that is in flight for this long gets its row claimed. The value is a little below kLongestWait, because
-  /// the relay measures that with its stopwatch, and the store's clock may be slightly behind.
-  static constexpr Duration kSlowDeliveryAge = kLongestWait - std::chrono::milliseconds{200};
+  /// An event that is in flight for this long gets its row claimed. The value is a little below kMaxWaitInWindow,
+  /// because the relay measures that with its stopwatch, and the store's clock may be slightly behind.
+  static constexpr Duration kSlowDeliveryAge = kMaxWaitInWindow - std::chrono::milliseconds{200};
   /// The default limit of unwritten events. At 32 bytes each, they keep a relay's memory within tens of megabytes.
-  static constexpr std::size_t kMostUnwritten = 500'000;
+  static constexpr std::size_t kDefaultMaxUnwrittenRows = 500'000;
 
   const WriteOnce write_once_;
   WriteOnce::Shared* const shared_{&write_once_.shared()};
   IWriteOnceTable& table_{*inner_->write_once_table()};
   ActiveWork& active_work_{shared_->active_work};
-  const std::size_t most_unwritten_{
-      shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kMostUnwritten : 0)};
+  const std::size_t max_unwritten_rows_{
+      shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kDefaultMaxUnwrittenRows : 0)};
   /// The results of settlements that settle() has not returned yet, by event id. If settle() throws halfway, the caller
   /// repeats the call, and the settlements that are listed here must not be applied a second time.
   std::unordered_map<std::int64_t, SettleStatus> unreturned_settle_results_;
   std::optional<Timestamp> head_of_line_blocked_at_;
-  std::optional<Timestamp> last_timed_claim_at_;
-  bool last_claim_took_timed_{false};  ///< The last claim took timed events, so new ones have the next turn.
-  std::uint64_t takeovers_{0};
-  std::uint64_t full_scan_{0};
+  std::optional<Timestamp> retry_or_delayed_claim_at_;
+  bool took_retry_or_delayed_last_{false};  ///< The last claim took timed events, so new ones have the next turn.
+  std::uint64_t seen_takeover_count_{0};
+  std::uint64_t seen_full_scan_count_{0};
 };
 
 }  // namespace waybill::write_once

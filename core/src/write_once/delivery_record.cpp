@@ -20,17 +20,18 @@ namespace {
 using detail::cut_word;
 using detail::parse_number;
 
-constexpr std::string_view kRecordFormat = "1";
-constexpr int kRecordBase = 36;
+constexpr std::string_view kRecordFormatVersion = "1";
+constexpr int kRecordNumberRadix = 36;
 
 void append_base36(std::string& text, std::int64_t number) {
   std::array<char, 16> digits{};
-  text.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordBase).ptr);
+  text.append(digits.data(),
+              std::to_chars(digits.data(), digits.data() + digits.size(), number, kRecordNumberRadix).ptr);
 }
 
-std::string record_text(const Record& record) {
+std::string record_text(const DeliveryRecord& record) {
   std::string text =
-      std::string(kRecordFormat) + ' ' + std::to_string(record.front().delivered.time_since_epoch().count());
+      std::string(kRecordFormatVersion) + ' ' + std::to_string(record.front().delivered.time_since_epoch().count());
   std::int64_t last = 0;
   for (const Completion& event : record) {
     text += ' ';
@@ -44,39 +45,39 @@ std::string record_text(const Record& record) {
   return text;
 }
 
-Record parse_record(const RecordName& name, std::string_view text) {
-  if (cut_word(text) != kRecordFormat) return {};
+DeliveryRecord parse_record(const DeliveryRecordName& name, std::string_view text) {
+  if (cut_word(text) != kRecordFormatVersion) return {};
   const auto delivered = parse_number<std::int64_t>(cut_word(text));
   if (!delivered) return {};
-  Record record;
+  DeliveryRecord record;
   for (std::int64_t id = 0; !text.empty();) {
     std::string_view word = cut_word(text);
     const bool is_next = word.find(':') == std::string_view::npos;
     const std::int64_t distance =
-        is_next ? 1 : parse_number<std::int64_t>(cut_word(word, ':'), kRecordBase).value_or(0);
-    const auto fingerprint = parse_number<std::uint32_t>(word, kRecordBase);
+        is_next ? 1 : parse_number<std::int64_t>(cut_word(word, ':'), kRecordNumberRadix).value_or(0);
+    const auto fingerprint = parse_number<std::uint32_t>(word, kRecordNumberRadix);
     if (distance < 1 || distance > INT64_MAX - id || !fingerprint) return {};
     record.push_back({id += distance, *fingerprint, name.first.time, Timestamp{Duration{*delivered}}});
   }
-  return !record.empty() && name_of(record) == name.text ? record : Record{};
+  return !record.empty() && name_of(record) == name.text ? record : DeliveryRecord{};
 }
 
 }  // namespace
 
-std::string name_of(const Record& record) {
+std::string name_of(const DeliveryRecord& record) {
   return std::string(notes::kDelivered) + std::to_string(record.front().sent.time_since_epoch().count()) + '.' +
          std::to_string(record.front().id) + ' ' + std::to_string(record.size());
 }
 
-void save_records(IEventRepository& store, std::span<const Record> records) {
+void save_records(IEventRepository& store, std::span<const DeliveryRecord> records) {
   std::vector<IWriteOnceTable::Note> notes;
   notes.reserve(records.size());
-  for (const Record& record : records) notes.push_back({name_of(record), record_text(record)});
+  for (const DeliveryRecord& record : records) notes.push_back({name_of(record), record_text(record)});
   if (notes.size() > 1 && store.write_once_table()->set_notes(notes)) return;
   for (const auto& [name, text] : notes) store.set_note(name, text);
 }
 
-std::vector<RecordName> record_names(IEventRepository& store) {
+std::vector<DeliveryRecordName> record_names(IEventRepository& store) {
   IWriteOnceTable* table = store.write_once_table();
   std::vector<std::string> notes;
   try {
@@ -85,7 +86,7 @@ std::vector<RecordName> record_names(IEventRepository& store) {
     // A database user with privileges on the events alone goes by the rows.
     if (error.code() != ErrorCode::denied) throw;
   }
-  std::vector<RecordName> names;
+  std::vector<DeliveryRecordName> names;
   for (const std::string& note : notes) {
     std::string_view rest = std::string_view(note).substr(notes::kDelivered.size());
     const auto sent = parse_number<std::int64_t>(cut_word(rest, '.'));
@@ -93,42 +94,43 @@ std::vector<RecordName> record_names(IEventRepository& store) {
     const auto events = parse_number<std::uint64_t>(rest);
     if (sent && first_id && events) names.push_back({note, {Timestamp{Duration{*sent}}, *first_id}, *events});
   }
-  std::sort(names.begin(), names.end(), [](const RecordName& a, const RecordName& b) { return a.first < b.first; });
+  std::sort(names.begin(), names.end(),
+            [](const DeliveryRecordName& a, const DeliveryRecordName& b) { return a.first < b.first; });
   return names;
 }
 
 // Only the first row of each record is checked, so that counting needs no record's text. Relays finish the rows in that
 // order.
-std::vector<RecordName> pending_record_names(IEventRepository& store) {
-  const std::vector<RecordName> names = record_names(store);
-  std::vector<RecordName> pending;
+std::vector<DeliveryRecordName> pending_record_names(IEventRepository& store) {
+  const std::vector<DeliveryRecordName> names = record_names(store);
+  std::vector<DeliveryRecordName> pending;
   for (std::span rest = names; !rest.empty();) {
     const std::span part = rest.first(std::min<std::size_t>(rest.size(), 500));
     EventFilter filter;
     filter.ids.emplace();
-    for (const RecordName& name : part) filter.ids->push_back(name.first.id);
+    for (const DeliveryRecordName& name : part) filter.ids->push_back(name.first.id);
     std::set<std::int64_t> new_rows;
     for (const Event& row : store.query(filter, {.limit = part.size(), .after_id = {}, .payloads = false}))
       if (is_new_event(row)) new_rows.insert(row.id);
     std::copy_if(part.begin(), part.end(), std::back_inserter(pending),
-                 [&](const RecordName& name) { return new_rows.contains(name.first.id); });
+                 [&](const DeliveryRecordName& name) { return new_rows.contains(name.first.id); });
     rest = rest.subspan(part.size());
   }
   return pending;
 }
 
-Record read_record(IEventRepository& store, const RecordName& name) {
+DeliveryRecord read_record(IEventRepository& store, const DeliveryRecordName& name) {
   return parse_record(name, store.note(name.text).value_or(""));
 }
 
-Record load_record(IEventRepository& store, const RecordName& name) {
+DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRecordName& name) {
   const std::optional<std::string> text = store.note(name.text);
-  Record record = parse_record(name, text.value_or(""));
+  DeliveryRecord record = parse_record(name, text.value_or(""));
   if (text && record.empty()) store.write_once_table()->erase_notes({&name.text, 1});
   return record;
 }
 
-Completed complete(IEventRepository& store, std::span<const Completion> events, bool purge) {
+CompletionResult complete(IEventRepository& store, std::span<const Completion> events, bool purge) {
   std::vector<SettleStatus> statuses = store.write_once_table()->complete(events, purge);
   std::vector<Completion> fenced;
   for (std::size_t at = 0; at < events.size(); ++at)
@@ -137,15 +139,16 @@ Completed complete(IEventRepository& store, std::span<const Completion> events, 
   return {std::move(statuses), fenced.size()};
 }
 
-Written write_records(IEventRepository& store, std::span<const Record* const> records, bool purge) {
-  Record all;
-  for (const Record* record : records) all.insert(all.end(), record->begin(), record->end());
+RowWriteResult write_rows_of_records(IEventRepository& store, std::span<const DeliveryRecord* const> records,
+                                     bool purge) {
+  DeliveryRecord all;
+  for (const DeliveryRecord* record : records) all.insert(all.end(), record->begin(), record->end());
   const auto [statuses, changed] = complete(store, all, purge);
-  Written written{.changed = changed};
+  RowWriteResult written{.changed = changed};
   std::vector<std::string> ended;
   auto status = statuses.begin();
-  for (const Record* record : records) {
-    Record left;
+  for (const DeliveryRecord* record : records) {
+    DeliveryRecord left;
     for (const Completion& event : *record)
       if (*status++ == SettleStatus::locked) left.push_back(event);
     if (left.size() != record->size()) ended.push_back(name_of(*record));
@@ -163,7 +166,7 @@ namespace waybill {
 
 Unwritten count_unwritten(IEventRepository& store) {
   Unwritten unwritten;
-  for (const write_once::RecordName& name : write_once::record_names(store)) {
+  for (const write_once::DeliveryRecordName& name : write_once::record_names(store)) {
     unwritten.events += name.events;
     if (!unwritten.oldest) unwritten.oldest = name.first.time;
   }
@@ -172,7 +175,7 @@ Unwritten count_unwritten(IEventRepository& store) {
 
 std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event& event) {
   if (!is_new_event(event)) return std::nullopt;
-  for (const write_once::RecordName& name : write_once::record_names(store)) {
+  for (const write_once::DeliveryRecordName& name : write_once::record_names(store)) {
     if (name.first.id > event.id) continue;
     for (const Completion& one : write_once::read_record(store, name))
       if (one.id == event.id && one.fingerprint == fingerprint_of_number(event.event_no, event.version))
@@ -194,17 +197,17 @@ bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
 }
 
 std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on) {
-  const std::vector<write_once::RecordName> names = write_once::record_names(store);
+  const std::vector<write_once::DeliveryRecordName> names = write_once::record_names(store);
   std::size_t locked = 0;
   auto next = names.begin();
   while (next != names.end() && (!go_on || go_on())) {
-    std::deque<write_once::Record> loaded;
-    std::vector<const write_once::Record*> step;
-    for (std::size_t rows = 0; next != names.end() && rows < write_once::kRowsPerWrite; ++next) {
-      rows += loaded.emplace_back(write_once::load_record(store, *next)).size();
+    std::deque<write_once::DeliveryRecord> loaded;
+    std::vector<const write_once::DeliveryRecord*> step;
+    for (std::size_t rows = 0; next != names.end() && rows < write_once::kDeferredRowsPerTxn; ++next) {
+      rows += loaded.emplace_back(write_once::read_or_discard_record(store, *next)).size();
       if (!loaded.back().empty()) step.push_back(&loaded.back());
     }
-    if (!step.empty()) locked += write_once::write_records(store, step, false).locked.size();
+    if (!step.empty()) locked += write_once::write_rows_of_records(store, step, false).locked.size();
   }
   return locked + static_cast<std::size_t>(names.end() - next);
 }

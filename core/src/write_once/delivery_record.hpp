@@ -17,47 +17,48 @@
 namespace waybill::write_once {
 
 /// The delivered events of one claim. They have the same times and ascending ids. A stored record is never empty.
-using Record = std::vector<Completion>;
+using DeliveryRecord = std::vector<Completion>;
 
 /// The name of a record's metadata entry, and the facts that are encoded in that name.
-struct RecordName {
+struct DeliveryRecordName {
   std::string text;
   Position first;
   std::uint64_t events{0};
 };
 
 /// One transaction updates about this many of the rows that records name.
-inline constexpr std::size_t kRowsPerWrite = 1000;
+inline constexpr std::size_t kDeferredRowsPerTxn = 1000;
 
-[[nodiscard]] std::string name_of(const Record& record);
+[[nodiscard]] std::string name_of(const DeliveryRecord& record);
 /// Saves the records in one commit if the store supports that, and otherwise one by one in the given order.
-void save_records(IEventRepository& store, std::span<const Record> records);
+void save_records(IEventRepository& store, std::span<const DeliveryRecord> records);
 /// Returns the names of the store's records, the earliest first.
-[[nodiscard]] std::vector<RecordName> record_names(IEventRepository& store);
+[[nodiscard]] std::vector<DeliveryRecordName> record_names(IEventRepository& store);
 /// Like record_names(), but leaves out the records whose rows somebody else has finished.
-[[nodiscard]] std::vector<RecordName> pending_record_names(IEventRepository& store);
+[[nodiscard]] std::vector<DeliveryRecordName> pending_record_names(IEventRepository& store);
 /// Returns no events if the record is gone or can't be read. It writes nothing.
-[[nodiscard]] Record read_record(IEventRepository& store, const RecordName& name);
+[[nodiscard]] DeliveryRecord read_record(IEventRepository& store, const DeliveryRecordName& name);
 /// Like read_record(), but erases a record that can't be parsed, so that its events are delivered again.
-[[nodiscard]] Record load_record(IEventRepository& store, const RecordName& name);
+[[nodiscard]] DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRecordName& name);
 
-struct Completed {
+struct CompletionResult {
   std::vector<SettleStatus> statuses{};
   /// The number of statuses that are `fenced`, because others have changed the row.
   std::size_t changed{0};
 };
 /// Marks the events' rows as succeeded with IWriteOnceTable::complete(), and lists those that were cancelled meanwhile
 /// as late cancels.
-[[nodiscard]] Completed complete(IEventRepository& store, std::span<const Completion> events, bool purge);
+[[nodiscard]] CompletionResult complete(IEventRepository& store, std::span<const Completion> events, bool purge);
 
-struct Written {
+struct RowWriteResult {
   /// The parts of the records that remain unwritten, because other transactions have locked their rows.
-  std::vector<Record> locked{};
+  std::vector<DeliveryRecord> locked{};
   /// The number of rows that others had changed or removed since the delivery.
   std::size_t changed{0};
 };
 /// Marks the rows of the records as succeeded, and then erases the records. Events whose rows are locked are kept in
 /// shorter records.
-[[nodiscard]] Written write_records(IEventRepository& store, std::span<const Record* const> records, bool purge);
+[[nodiscard]] RowWriteResult write_rows_of_records(IEventRepository& store,
+                                                   std::span<const DeliveryRecord* const> records, bool purge);
 
 }  // namespace waybill::write_once

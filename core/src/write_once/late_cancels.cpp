@@ -15,7 +15,7 @@ namespace {
 
 /// The list keeps this many events, about 200 kB. It is that long because one cancel may hit all events that all
 /// workers have in flight.
-constexpr std::size_t kMostLateCancels = 10'000;
+constexpr std::size_t kMaxStoredLateCancels = 10'000;
 constexpr std::size_t kIdsPerQuery = 500;
 
 using LateCancel = std::pair<std::int64_t, std::uint32_t>;
@@ -33,7 +33,7 @@ std::vector<LateCancel> parse_late_cancels(std::string_view text) {
 
 std::string late_cancels_text(const std::vector<LateCancel>& events) {
   std::string text;
-  for (const auto& [id, fingerprint] : std::span(events).last(std::min(events.size(), kMostLateCancels)))
+  for (const auto& [id, fingerprint] : std::span(events).last(std::min(events.size(), kMaxStoredLateCancels)))
     text += (text.empty() ? "" : " ") + std::to_string(id) + ':' + std::to_string(fingerprint);
   return text;
 }
@@ -55,7 +55,7 @@ void replace_late_cancels(IEventQueries& store, const std::set<std::int64_t>& id
 
 }  // namespace
 
-std::vector<Event> cancelled_among(IEventQueries& store, std::span<const std::int64_t> ids) {
+std::vector<Event> read_cancelled_events(IEventQueries& store, std::span<const std::int64_t> ids) {
   std::vector<Event> cancelled;
   EventFilter filter;
   filter.statuses = {Status::cancelled};
@@ -74,7 +74,7 @@ void note_late_cancels(IEventQueries& store, std::span<const Completion> events)
   std::vector<std::int64_t> ids;
   for (const Completion& event : events)
     if (fingerprints.emplace(event.id, event.fingerprint).second) ids.push_back(event.id);
-  std::vector<Event> cancelled = cancelled_among(store, ids);
+  std::vector<Event> cancelled = read_cancelled_events(store, ids);
   // Leave out rows whose id now belongs to another event. For the same event, the XOR of the two fingerprints is the
   // version that was read, which can't exceed the row's present version.
   std::erase_if(cancelled, [&](const Event& row) {

@@ -15,10 +15,10 @@ namespace waybill::write_once {
 
 /// Within this time of reading an event, a relay has released, claimed or settled it, and so has noticed a cancel. The
 /// margin is there because an outcome may wait a second for its commit.
-inline constexpr Duration kCancelNoticedWithin = kLongestWait + std::chrono::milliseconds{1250};
+inline constexpr Duration kCancelNoticedWithin = kMaxWaitInWindow + std::chrono::milliseconds{1250};
 
 /// Returns those of the events with these ids that are cancelled, without their payloads.
-[[nodiscard]] std::vector<Event> cancelled_among(IEventQueries& store, std::span<const std::int64_t> ids);
+[[nodiscard]] std::vector<Event> read_cancelled_events(IEventQueries& store, std::span<const std::int64_t> ids);
 /// Takes events whose deliveries have begun, and lists as late cancels those whose rows are now cancelled.
 void note_late_cancels(IEventQueries& store, std::span<const Completion> events);
 void add_late_cancels(IEventQueries& store, std::span<const Event> cancelled);

@@ -13,10 +13,10 @@ namespace waybill::write_once {
 void Connection::claim_in_flight_rows(Duration least_age) {
   std::map<std::string, std::vector<std::int64_t>> by_owner;
   auto locked = lock();
-  if (active_work_.flights.empty()) return;
+  if (active_work_.in_flight_events.empty()) return;
   const Timestamp time = now();
-  for (const auto& [id, flight] : active_work_.flights)
-    if (flight.worker == this && flight.is_unclaimed() && !flight.lost &&
+  for (const auto& [id, flight] : active_work_.in_flight_events)
+    if (flight.worker == this && flight.is_unclaimed() && !flight.is_partition_lost &&
         !is_recent(flight.completion.sent, time, least_age))
       by_owner[flight.token.owner].push_back(id);
   locked.unlock();
@@ -29,8 +29,8 @@ void Connection::claim_in_flight_rows(Duration least_age) {
 void Connection::inspect_unclaimed_rows(std::span<const std::int64_t> ids) {
   const auto locked = lock();
   for (const std::int64_t id : ids) {
-    const auto found = active_work_.flights.find(id);
-    if (found == active_work_.flights.end() || !found->second.is_unclaimed()) continue;
+    const auto found = active_work_.in_flight_events.find(id);
+    if (found == active_work_.in_flight_events.end() || !found->second.is_unclaimed()) continue;
     InFlightEvent& flight = found->second;
     const std::vector<Event> rows = table_.read_unclaimed({&id, 1}, 0).events;
     const Event* row = !rows.empty() && EventKeys(rows.front()) == flight.keys ? &rows.front() : nullptr;
@@ -46,7 +46,7 @@ void Connection::inspect_unclaimed_rows(std::span<const std::int64_t> ids) {
 void Connection::report_cancelled_in_flight() {
   std::vector<Completion> events;
   auto locked = lock();
-  for (const auto& [id, flight] : active_work_.flights)
+  for (const auto& [id, flight] : active_work_.in_flight_events)
     if (flight.worker == this && flight.gone && !flight.cancel_reported &&
         !is_recent(flight.completion.sent, now(), kSlowDeliveryAge))
       events.push_back(flight.completion);
@@ -54,7 +54,7 @@ void Connection::report_cancelled_in_flight() {
   note_late_cancels(*inner_, events);
   locked.lock();
   for (const Completion& event : events)
-    if (const auto found = active_work_.flights.find(event.id); found != active_work_.flights.end())
+    if (const auto found = active_work_.in_flight_events.find(event.id); found != active_work_.in_flight_events.end())
       found->second.cancel_reported = true;
 }
 
@@ -62,7 +62,7 @@ void Connection::report_cancelled_in_flight() {
 /// is full makes none for a long time.
 void Connection::yield_partitions() {
   auto locked = lock();
-  if (!shared_->has_lease() || shared_->yield_partitions(*inner_, now()) || !shared_->must_claim()) return;
+  if (!shared_->has_lease() || shared_->yield_partitions(*inner_, now()) || !shared_->must_claim_rows()) return;
   locked.unlock();
   claim_in_flight_rows(Duration{0});
   locked.lock();

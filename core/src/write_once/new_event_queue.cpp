@@ -16,39 +16,39 @@ namespace waybill::write_once {
 namespace {
 
 /// A choice skips at most this many small events. A large event counts as several, because its whole row was read.
-constexpr std::size_t kMaxSkipped = 10'000;
+constexpr std::size_t kMaxSkipCostPerPass = 10'000;
 /// Skipping this many without filling a batch counts as head-of-line blocking. The store's own claim does better there,
 /// because it remembers its place behind the blocked events.
 constexpr std::size_t kMaxSkippedWithoutFullBatch = 1000;
-constexpr std::size_t kBytesPerWeight = 4096;
+constexpr std::size_t kBytesPerSkipCostUnit = 4096;
 /// Each list must read all blockers. This many are always acceptable; more are read only for a list that is long enough
 /// to be worth it.
-constexpr std::size_t kFewBlockers = 2000;
+constexpr std::size_t kBaseBlockerReadLimit = 2000;
 constexpr std::size_t kBlockersPerListedId = 4;
-constexpr std::size_t kMostBlockers = 128'000;  ///< This bounds the memory.
+constexpr std::size_t kMaxBlockerReadLimit = 128'000;  ///< This bounds the memory.
 /// If too few events were taken from a costly list, the next costly one is tried after this pause.
 constexpr Duration kPauseAfterCostlyList = std::chrono::minutes{1};
-constexpr std::size_t kShortestList = 1000;
+constexpr std::size_t kMinIdsPerList = 1000;
 constexpr std::size_t kBatchesPerList = 16;
 /// Unwritten rows still say pending, so each list reads their ids again. A new list is allowed only if it rereads at
 /// most this many for each event that was chosen or written since the last one. That keeps the cost for each event
 /// independent of the backlog.
-constexpr std::size_t kRelistedPerEvent = 8;
+constexpr std::size_t kMaxRelistedIdsPerEvent = 8;
 constexpr Duration kListLifetime = std::chrono::seconds{1};
 /// A list is replaced after this time even without progress. The keys of skipped events are then read again, since
 /// plain SQL may have changed them.
 constexpr Duration kMaxListLifetime = std::chrono::seconds{5};
 /// Events that will probably be skipped are read in pages of this size, which bounds the memory that they take.
 constexpr std::size_t kSkippedEventsPerRead = 250;
-constexpr std::size_t kReadsPerSearch = 20;
+constexpr std::size_t kMaxPagesPerSearch = 20;
 
 /// Returns whether a delivery is young enough to be expected to end soon. An older one counts as stuck, and other
 /// events should get past the events that wait for it.
-bool is_expected_to_end_soon(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kLongestWait; }
+bool is_expected_to_end_soon(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kMaxWaitInWindow; }
 
-bool waits_for_nobody_else(const ClaimRequest& request, const ActiveWork& active_work) {
-  return active_work.usual_claims.empty() &&
-         std::none_of(active_work.flights.begin(), active_work.flights.end(), [&](const auto& one) {
+bool waits_only_for_own_deliveries(const ClaimRequest& request, const ActiveWork& active_work) {
+  return active_work.running_store_claims.empty() &&
+         std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(), [&](const auto& one) {
            const InFlightEvent& flight = one.second;
            return flight.token.owner != request.owner &&
                   accepts(request.routes, flight.keys.publish_channel, flight.keys.topic);
@@ -57,7 +57,7 @@ bool waits_for_nobody_else(const ClaimRequest& request, const ActiveWork& active
 
 /// Removes the longest run of consecutive ids from `ids`, and tells the request not to list that range. This is safe
 /// because the run has no gap into which a late commit could fall.
-void skip_longest_run(std::vector<std::int64_t>& ids, NewEventsRequest& request) {
+void skip_longest_id_range(std::vector<std::int64_t>& ids, NewEventsRequest& request) {
   auto best = ids.begin();
   auto best_end = best;
   for (auto first = ids.begin(), end = first; first != ids.end(); first = end) {
@@ -90,16 +90,16 @@ class NewEventQueue::QueuePass {
         quota_(request.routes),
         budget_(request.max_bytes) {
     if (request.ordering == Ordering::aggregate)
-      for (const auto& [id, flight] : active_work.flights)
+      for (const auto& [id, flight] : active_work.in_flight_events)
         barriers_.try_emplace(flight.keys.aggregate, id, is_expected_to_end_soon(flight.completion.sent, now));
   }
 
-  void run(IWriteOnceTable& table, Choice& choice) {
+  void run(IWriteOnceTable& table, ChosenEvents& choice) {
     std::deque<Entry>& entries = queue_.entries_;
     std::size_t next = 0;
     while (next < entries.size() && !is_full(choice) && !is_exhausted()) {
       const std::size_t room =
-          std::min(std::max(request_.limit - choice.events.size(), std::min(skipped_weight_, kSkippedEventsPerRead)),
+          std::min(std::max(request_.limit - choice.events.size(), std::min(total_skip_cost_, kSkippedEventsPerRead)),
                    budget_.room_for(queue_.average_event_bytes_));
       std::vector<std::size_t> places;
       std::vector<std::int64_t> ids;
@@ -112,7 +112,7 @@ class NewEventQueue::QueuePass {
       UnclaimedEvents read = table.read_unclaimed(ids, request_.max_bytes == 0 ? 0 : budget_.left());
       choice.needs_claim = choice.needs_claim || read.needs_claim;
       if (read.looked_at < ids.size()) next = places[read.looked_at];
-      decide(std::span(places).first(read.looked_at), read.events, request_.limit - choice.events.size());
+      take_or_skip_events(std::span(places).first(read.looked_at), read.events, request_.limit - choice.events.size());
       if (choice.events.empty())
         choice.events = std::move(read.events);
       else
@@ -122,38 +122,39 @@ class NewEventQueue::QueuePass {
     entries.erase(std::remove_if(entries.begin(), end, [](const Entry& entry) { return entry.gone; }), end);
   }
 
-  [[nodiscard]] bool is_full(const Choice& choice) const {
+  [[nodiscard]] bool is_full(const ChosenEvents& choice) const {
     return choice.events.size() == request_.limit || budget_.spent();
   }
-  [[nodiscard]] bool is_exhausted() const { return skipped_weight_ >= kMaxSkipped; }
+  [[nodiscard]] bool is_exhausted() const { return total_skip_cost_ >= kMaxSkipCostPerPass; }
   [[nodiscard]] bool has_skipped_many_stuck_events() const {
-    return skipped_weight_ - briefly_skipped_weight_ >= kMaxSkippedWithoutFullBatch;
+    return total_skip_cost_ - short_wait_skip_cost_ >= kMaxSkippedWithoutFullBatch;
   }
   /// Returns whether most of the skipped events only wait for deliveries that should end soon.
-  [[nodiscard]] bool has_mostly_skipped_brief_waits() const { return briefly_skipped_weight_ > skipped_weight_ / 2; }
+  [[nodiscard]] bool has_mostly_skipped_brief_waits() const { return short_wait_skip_cost_ > total_skip_cost_ / 2; }
   [[nodiscard]] std::int64_t last_skipped_id() const { return last_skipped_id_; }
   /// Returns whether this pass could take the event, whose id is higher than those of all skipped events.
-  [[nodiscard]] bool could_take(const Event& row) {
+  [[nodiscard]] bool is_event_eligible(const Event& row) {
     Entry entry{row.id};
-    return is_new_event(row) && !active_work_.flights.contains(row.id) && !must_skip(entry, keys_of(row));
+    return is_new_event(row) && !active_work_.in_flight_events.contains(row.id) && !must_skip(entry, keys_of(row));
   }
 
  private:
   // The event that the later events of an aggregate wait for, and whether that wait should end soon.
   struct AggregateBarrier {
-    AggregateBarrier(std::int64_t first, bool is_expected_to_end_soon) : id(first), brief(is_expected_to_end_soon) {}
+    AggregateBarrier(std::int64_t first, bool is_expected_to_end_soon)
+        : id(first), is_short_wait(is_expected_to_end_soon) {}
     std::int64_t id;
-    bool brief;
+    bool is_short_wait;
   };
 
   static SkippedEvent keys_of(const Event& row) {
-    return {EventKeys(row), row.event_type, row.routing_key.value_or(""), 1 + content_bytes(row) / kBytesPerWeight,
-            row.deleted};
+    return {EventKeys(row), row.event_type, row.routing_key.value_or(""),
+            1 + content_bytes(row) / kBytesPerSkipCostUnit, row.deleted};
   }
 
   /// Takes or skips each event that was read for the entries at `places`. It leaves in `events` only those that it
   /// takes, at most `most`. Usually it takes all, and then none has to be moved.
-  void decide(std::span<const std::size_t> places, std::vector<Event>& events, std::size_t most) {
+  void take_or_skip_events(std::span<const std::size_t> places, std::vector<Event>& events, std::size_t most) {
     std::size_t bytes = 0;
     for (const Event& event : events) bytes += content_bytes(event);
     if (!events.empty()) queue_.average_event_bytes_ = bytes / events.size();
@@ -171,7 +172,7 @@ class NewEventQueue::QueuePass {
       if (!row.deleted && !is_new_event(row)) {
         queue_.give_back(row.id, keys.keys);
       } else if (must_skip(entry, keys)) {
-        std::shared_ptr<const SkippedEvent>& last = last_keys_[keys.keys.aggregate];
+        std::shared_ptr<const SkippedEvent>& last = last_skipped_by_aggregate_[keys.keys.aggregate];
         if (last == nullptr || *last != keys) last = std::make_shared<const SkippedEvent>(std::move(keys));
         entry.skipped = last;
         entry.gone = false;
@@ -193,27 +194,28 @@ class NewEventQueue::QueuePass {
     const bool is_ours = !event.deleted && covers(&request_.routes) &&
                          request_.partitions.has_hash(keys.partition_hash) &&
                          quota_.allows(keys.publish_channel, keys.topic, event.event_type, event.routing_key);
-    bool brief = is_ours && std::any_of(active_work_.usual_claims.begin(), active_work_.usual_claims.end(), covers);
-    bool can_take = is_ours && !brief;
+    bool is_short_wait = is_ours && std::any_of(active_work_.running_store_claims.begin(),
+                                                active_work_.running_store_claims.end(), covers);
+    bool can_take = is_ours && !is_short_wait;
     if (request_.ordering == Ordering::aggregate && !event.deleted) {
       const auto barrier = barriers_.find(keys.aggregate);
       const auto blocker = queue_.blocker_id_by_aggregate_.find(keys.aggregate);
       if (barrier != barriers_.end() && barrier->second.id < id) {
-        brief = is_ours && barrier->second.brief;
+        is_short_wait = is_ours && barrier->second.is_short_wait;
         can_take = false;
       } else if (!can_take || (blocker != queue_.blocker_id_by_aggregate_.end() && blocker->second < id)) {
-        const auto claim = active_work_.claimed_at.find(keys.aggregate);
-        brief = brief ||
-                (is_ours && claim != active_work_.claimed_at.end() && is_expected_to_end_soon(claim->second, now_));
-        barriers_.insert_or_assign(keys.aggregate, AggregateBarrier(id, brief));
+        const auto claim = active_work_.last_claim_by_aggregate.find(keys.aggregate);
+        is_short_wait = is_short_wait || (is_ours && claim != active_work_.last_claim_by_aggregate.end() &&
+                                          is_expected_to_end_soon(claim->second, now_));
+        barriers_.insert_or_assign(keys.aggregate, AggregateBarrier(id, is_short_wait));
         can_take = false;
       }
     }
     if (can_take) return false;
-    entry.waits_for_brief_delivery = brief;
+    entry.waits_for_brief_delivery = is_short_wait;
     last_skipped_id_ = std::max(last_skipped_id_, id);
-    skipped_weight_ += event.weight;
-    if (brief) briefly_skipped_weight_ += event.weight;
+    total_skip_cost_ += event.skip_cost;
+    if (is_short_wait) short_wait_skip_cost_ += event.skip_cost;
     return true;
   }
 
@@ -225,17 +227,17 @@ class NewEventQueue::QueuePass {
   ByteBudget budget_;
   // For each aggregate, its first event that is in flight or was skipped.
   std::unordered_map<std::uint64_t, AggregateBarrier> barriers_;
-  std::unordered_map<std::uint64_t, std::shared_ptr<const SkippedEvent>> last_keys_;  ///< By aggregate.
+  std::unordered_map<std::uint64_t, std::shared_ptr<const SkippedEvent>> last_skipped_by_aggregate_;  ///< By aggregate.
   std::int64_t last_skipped_id_{0};
-  std::size_t skipped_weight_{0};
-  std::size_t briefly_skipped_weight_{0};
+  std::size_t total_skip_cost_{0};
+  std::size_t short_wait_skip_cost_{0};
 };
 
-Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
-                             const ActiveWork& active_work, Timestamp now) {
+ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
+                                   const ActiveWork& active_work, Timestamp now) {
   IWriteOnceTable& table = *store.write_once_table();
-  if (std::exchange(partitions_, listed) != listed) forget();
-  Choice choice;
+  if (std::exchange(partitions_, listed) != listed) discard_list();
+  ChosenEvents choice;
   const Duration age = std::chrono::abs(now - listed_at_.value_or(now));
   const bool wants_list = is_list_unamortized() ? age >= kMaxListLifetime
                                                 : is_stale_ || entries_.size() < request.limit || age >= kListLifetime;
@@ -243,26 +245,26 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
   try {
     if (choice.listed) list(table, request, active_work, now);
     QueuePass queue_pass(*this, request, active_work, now);
-    if (!incomplete_) queue_pass.run(table, choice);
+    if (!is_list_incomplete_) queue_pass.run(table, choice);
     chosen_event_count_ += choice.events.size();
     if (queue_pass.is_full(choice)) {
       choice.more = choice.events.size() < request.limit;
     } else if (queue_pass.is_exhausted() && queue_pass.has_mostly_skipped_brief_waits()) {
-      choice.waits = true;
-      choice.waits_for_own = waits_for_nobody_else(request, active_work);
+      choice.should_wait = true;
+      choice.waits_for_own_deliveries = waits_only_for_own_deliveries(request, active_work);
       choice.head_of_line_blocked = choice.more =
           choice.events.empty() && finds_event_behind_skipped(store, queue_pass, now);
     } else {
       is_stale_ = true;
       choice.head_of_line_blocked =
-          is_list_unamortized() ||
-          (choice.listed && (incomplete_ || queue_pass.is_exhausted() || queue_pass.has_skipped_many_stuck_events()));
+          is_list_unamortized() || (choice.listed && (is_list_incomplete_ || queue_pass.is_exhausted() ||
+                                                      queue_pass.has_skipped_many_stuck_events()));
       if (choice.head_of_line_blocked) skipped_keys_read_at_ = now + kClaimFallbackPeriod;
       if (!choice.listed || is_list_truncated_ || choice.head_of_line_blocked)
-        (may_refresh_list(active_work, now) ? choice.more : choice.waits) = true;
+        (may_refresh_list(active_work, now) ? choice.more : choice.should_wait) = true;
     }
   } catch (...) {
-    forget();  // Events may have left the queue.
+    discard_list();  // Events may have left the queue.
     throw;
   }
   return choice;
@@ -272,16 +274,16 @@ Choice NewEventQueue::choose(IEventRepository& store, const ClaimRequest& reques
 // yet move steadily. Usual claims would get past it, but they are worth their second write only if something waits
 // there. The search reads each row once, without its payload, and keeps nothing of it.
 bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& queue_pass, Timestamp now) {
-  if (std::chrono::abs(now - searched_at_) < kSearchInterval) return false;
+  if (std::chrono::abs(now - searched_at_) < kHiddenEventSearchInterval) return false;
   searched_at_ = now;
   searched_up_to_id_ = std::max(searched_up_to_id_, queue_pass.last_skipped_id());
   EventFilter filter;
   filter.statuses = {Status::pending};
-  for (std::size_t read = 0; read < kReadsPerSearch; ++read) {
+  for (std::size_t read = 0; read < kMaxPagesPerSearch; ++read) {
     const std::vector<Event> rows =
         store.query(filter, {.limit = kSkippedEventsPerRead, .after_id = searched_up_to_id_, .payloads = false});
     for (const Event& row : rows) {
-      if (queue_pass.could_take(row)) return true;
+      if (queue_pass.is_event_eligible(row)) return true;
       searched_up_to_id_ = row.id;
     }
     if (rows.size() < kSkippedEventsPerRead) break;
@@ -289,10 +291,11 @@ bool NewEventQueue::finds_event_behind_skipped(IEventQueries& store, QueuePass& 
   return false;
 }
 
-// Returns whether enough progress was made since the last list to pay for another (see kRelistedPerEvent).
+// Returns whether enough progress was made since the last list to pay for another (see kMaxRelistedIdsPerEvent).
 bool NewEventQueue::may_refresh_list(const ActiveWork& active_work, Timestamp now) const {
   const std::uint64_t progress = chosen_event_count_ + active_work.unwritten.written() - progress_at_list_;
-  return std::min(relisted_id_count_, active_work.unwritten.size()) <= kMaxSkipped + progress * kRelistedPerEvent ||
+  return std::min(relisted_id_count_, active_work.unwritten.size()) <=
+             kMaxSkipCostPerPass + progress * kMaxRelistedIdsPerEvent ||
          std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kMaxListLifetime;
 }
 
@@ -304,7 +307,7 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
   is_list_costly_ = false;
   while (may_grow && found.blockers.size() > asked.most_blockers) {
     const std::size_t ids = found.ids.size() - std::min(known, found.ids.size());
-    const std::size_t worth = std::min(ids * kBlockersPerListedId, kMostBlockers);
+    const std::size_t worth = std::min(ids * kBlockersPerListedId, kMaxBlockerReadLimit);
     if (worth <= asked.most_blockers) break;
     asked.most_blockers = worth;
     asked.limit = std::max(asked.limit, known + worth);
@@ -323,19 +326,19 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
 void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work,
                          Timestamp now) {
   NewEventsRequest asked{.partitions = partitions_,
-                         .most_blockers = request.ordering == Ordering::aggregate ? kFewBlockers : 0,
+                         .most_blockers = request.ordering == Ordering::aggregate ? kBaseBlockerReadLimit : 0,
                          .dead_head = request.dead_head};
   std::vector<std::int64_t> unwritten = active_work.unwritten.ids();
   std::vector<std::int64_t> in_flight;
-  in_flight.reserve(active_work.flights.size());
-  for (const auto& [id, flight] : active_work.flights) in_flight.push_back(id);
+  in_flight.reserve(active_work.in_flight_events.size());
+  for (const auto& [id, flight] : active_work.in_flight_events) in_flight.push_back(id);
   // A relay that keeps up with its writer makes a list for each batch, and most pending rows are then its own flights.
-  skip_longest_run(unwritten.empty() ? in_flight : unwritten, asked);
+  skip_longest_id_range(unwritten.empty() ? in_flight : unwritten, asked);
   relisted_id_count_ = unwritten.size();
   // Lists of an eighth of the unwritten rows are long enough for may_refresh_list(), and make sorting their ids cheap.
-  asked.limit =
-      relisted_id_count_ + in_flight.size() + std::min(entries_.size(), kMaxSkipped) +
-      std::max({kShortestList, kBatchesPerList * request.limit, active_work.unwritten.size() / kRelistedPerEvent});
+  asked.limit = relisted_id_count_ + in_flight.size() + std::min(entries_.size(), kMaxSkipCostPerPass) +
+                std::max({kMinIdsPerList, kBatchesPerList * request.limit,
+                          active_work.unwritten.size() / kMaxRelistedIdsPerEvent});
   const NewEvents found = read_list(table, asked, relisted_id_count_ + in_flight.size(), now);
 
   std::deque<Entry> before = std::exchange(entries_, {});
@@ -348,7 +351,7 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   for (const std::int64_t id : found.ids) {
     while (done != unwritten.end() && *done < id) ++done;
     while (old != before.end() && old->id < id) ++old;
-    if ((done != unwritten.end() && *done == id) || active_work.flights.contains(id)) continue;
+    if ((done != unwritten.end() && *done == id) || active_work.in_flight_events.contains(id)) continue;
     entries_.push_back(old != before.end() && old->id == id ? std::move(*old) : Entry{id});
   }
   blocker_id_by_aggregate_.clear();
@@ -357,7 +360,7 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
   listed_at_ = now;
   is_stale_ = false;
   is_list_truncated_ = found.ids.size() >= asked.limit;
-  incomplete_ = found.incomplete;
+  is_list_incomplete_ = found.incomplete;
   progress_at_list_ = chosen_event_count_ + active_work.unwritten.written();
 }
 
@@ -371,7 +374,7 @@ void NewEventQueue::give_back(std::int64_t id, const EventKeys& keys) {
   is_stale_ = true;
 }
 
-void NewEventQueue::forget() noexcept {
+void NewEventQueue::discard_list() noexcept {
   entries_.clear();
   listed_at_.reset();
   searched_up_to_id_ = 0;

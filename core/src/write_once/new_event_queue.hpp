@@ -37,9 +37,9 @@ struct InFlightEvent {
   const IEventRepository* worker;  ///< Only this connection may claim the row, or it would race with the settlement.
   std::optional<Token> claimed{};  ///< The token is set once the row is in progress, as after any claim.
   /// The claim found that the row had changed, or that another event had taken its id.
-  bool replaced{false};
+  bool is_row_replaced{false};
   /// Another relay has held the event's partition since the event was chosen.
-  bool lost{false};
+  bool is_partition_lost{false};
   bool gone{false};  ///< A claim has found that the row is no longer this new event, as after a cancel.
   /// The event is `gone`, and has been passed to note_late_cancels() because its delivery seemed to have begun.
   bool cancel_reported{false};
@@ -53,22 +53,23 @@ using InFlightEvents = std::map<std::int64_t, InFlightEvent>;
 /// The work that a relay's workers have begun but that the rows don't show yet. A choice must not take these events
 /// again, nor overtake them.
 struct ActiveWork {
-  InFlightEvents flights{};
+  InFlightEvents in_flight_events{};
   UnwrittenRows unwritten{};
-  std::vector<const RouteFilter*> usual_claims{};  ///< The routes of running claims that may take any new event.
+  std::vector<const RouteFilter*>
+      running_store_claims{};  ///< The routes of running claims that may take any new event.
   /// When a usual claim last took an event of each aggregate. This is only a hint, which tells a short wait from a long
   /// one.
-  std::unordered_map<std::uint64_t, Timestamp> claimed_at{};
+  std::unordered_map<std::uint64_t, Timestamp> last_claim_by_aggregate{};
 };
 
 /// A worker that met head-of-line blocking uses the store's own claim for this long, and then tries write-once again.
 inline constexpr Duration kClaimFallbackPeriod = std::chrono::seconds{5};
 
 /// The shortest time between two searches for events that are hidden behind one aggregate's long backlog.
-inline constexpr Duration kSearchInterval = std::chrono::milliseconds{500};
+inline constexpr Duration kHiddenEventSearchInterval = std::chrono::milliseconds{500};
 
 /// The result of NewEventQueue::choose().
-struct Choice {
+struct ChosenEvents {
   /// The chosen events as their rows have them, by ascending id.
   std::vector<Event> events{};
   /// One of the rows has something that only a claim can repair, so the events must be claimed after all.
@@ -77,11 +78,11 @@ struct Choice {
   bool head_of_line_blocked{false};
   /// The list of new events was read from the store for this choice.
   bool listed{false};
-  bool more{false};   ///< Choose again at once.
-  bool waits{false};  ///< More may be chosen in a moment, when other workers have gone on.
-  /// Set with `waits` if the worker waits only for its own deliveries. It chooses again when it settles them, and so
-  /// need not poll.
-  bool waits_for_own{false};
+  bool more{false};         ///< Choose again at once.
+  bool should_wait{false};  ///< More may be chosen in a moment, when other workers have gone on.
+  /// Set with `should_wait` if the worker waits only for its own deliveries. It chooses again when it settles them, and
+  /// so need not poll.
+  bool waits_for_own_deliveries{false};
 };
 
 /// The ids of the new events that a relay may deliver next, kept in memory. Thread-compatible.
@@ -101,19 +102,19 @@ class NewEventQueue {
  public:
   /// Removes and returns events of the request's partitions and routes, in aggregate order if the request asks for
   /// that. `listed` are the partitions that the list covers, which must include the request's.
-  [[nodiscard]] Choice choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
-                              const ActiveWork& active_work, Timestamp now);
+  [[nodiscard]] ChosenEvents choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
+                                    const ActiveWork& active_work, Timestamp now);
   /// Call it when a chosen event was not delivered. The later events of its aggregate then wait until a new list has
   /// the event again.
   void give_back(std::int64_t id, const EventKeys& keys);
   /// Says that rows have changed. The next choice makes a new list, unless that would cost too much yet.
   void mark_stale() noexcept { is_stale_ = true; }
   /// Discards the list, so that the next choice must make a new one.
-  void forget() noexcept;
+  void discard_list() noexcept;
 
   /// Returns the earliest time of a retry or a delayed event, as far as it is known.
   [[nodiscard]] std::optional<Timestamp> first_due() const noexcept { return first_due_; }
-  void note_due(Timestamp time) noexcept { first_due_ = std::min(first_due_.value_or(time), time); }
+  void record_due_time(Timestamp time) noexcept { first_due_ = std::min(first_due_.value_or(time), time); }
 
  private:
   /// What is remembered of an event that was read and skipped, so that later choices can skip it without reading its
@@ -122,7 +123,7 @@ class NewEventQueue {
     EventKeys keys;
     std::string event_type;
     std::string routing_key;
-    std::size_t weight;
+    std::size_t skip_cost;
     bool deleted;
     bool operator==(const SkippedEvent&) const = default;
   };
@@ -162,7 +163,7 @@ class NewEventQueue {
   Partitions partitions_;
   bool is_stale_{false};
   bool is_list_truncated_{false};
-  bool incomplete_{false};
+  bool is_list_incomplete_{false};
   /// Making the current list took reading very many blockers.
   bool is_list_costly_{false};
   /// When the last costly list was made.

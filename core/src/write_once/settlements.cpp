@@ -16,14 +16,14 @@ namespace waybill::write_once {
 // Successes are written before failures, so that a crash in between repeats no event that has overtaken a failed one.
 std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlements) {
   SettlementGroups groups = group_settlements(settlements);
-  if (!groups.never_begun.empty()) forget_late_cancels(*inner_, groups.never_begun);
+  if (!groups.never_sent_ids.empty()) forget_late_cancels(*inner_, groups.never_sent_ids);
   if (!groups.delivered.empty()) write_delivered(settlements, groups);
-  if (!groups.unclaimed.empty()) claim_rows_of_failed_events(settlements, groups);
-  std::vector<SettleStatus> statuses = settle_as_usual(settlements, groups);
+  if (!groups.unclaimed_failures.empty()) claim_rows_of_failed_events(settlements, groups);
+  std::vector<SettleStatus> statuses = settle_via_store(settlements, groups);
   for (std::size_t at = 0; at < settlements.size(); ++at)
     if (const auto answered = unreturned_settle_results_.extract(settlements[at].token.id))
       statuses[at] = answered.mapped();
-  leave_routes_that_are_down();
+  release_down_route_partitions();
   try {
     yield_partitions();
   } catch (const StorageError&) {
@@ -35,26 +35,26 @@ std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlem
 Connection::SettlementGroups Connection::group_settlements(std::span<const Settlement> settlements) {
   SettlementGroups groups;
   const auto locked = lock();
-  if (!active_work_.flights.empty()) shared_->check_lease(*inner_, now());
+  if (!active_work_.in_flight_events.empty()) shared_->check_lease(*inner_, now());
   for (std::size_t at = 0; at < settlements.size(); ++at) {
     const Settlement& one = settlements[at];
     if (unreturned_settle_results_.contains(one.token.id)) continue;
     const InFlightEvent* flight = find_in_flight(one.token);
     if (flight != nullptr && flight->cancel_reported && one.command == Command::release && !one.next_retry_time &&
         is_recent(flight->completion.sent, now(), kCancelNoticedWithin))
-      groups.never_begun.push_back(one.token.id);
+      groups.never_sent_ids.push_back(one.token.id);
     if (flight == nullptr || flight->claimed || !transition(one.command).fenced)
-      groups.usual.push_back(at);
+      groups.via_store.push_back(at);
     else if (one.command == Command::expire)
       unreturned_settle_results_[one.token.id] = SettleStatus::fenced;
-    else if (flight->lost)
+    else if (flight->is_partition_lost)
       record_settle_result(one, SettleStatus::fenced);
     else if (one.command == Command::succeed)
       groups.delivered.emplace_back(flight->completion, at);
     else if (one.command == Command::release && !one.next_retry_time)
       record_settle_result(one, SettleStatus::applied);  // The row is as a release would leave it.
     else
-      groups.unclaimed.push_back(at);
+      groups.unclaimed_failures.push_back(at);
   }
   std::sort(groups.delivered.begin(), groups.delivered.end(), [](const auto& a, const auto& b) {
     return std::tie(a.first.sent, a.first.id) < std::tie(b.first.sent, b.first.id);
@@ -66,9 +66,9 @@ void Connection::record_settle_result(const Settlement& settlement, SettleStatus
   unreturned_settle_results_[settlement.token.id] = status;
   const InFlightEvent* flight = find_in_flight(settlement.token);
   if (flight == nullptr || status == SettleStatus::locked) return;
-  if (settlement.command != Command::succeed || status == SettleStatus::fenced || flight->replaced)
+  if (settlement.command != Command::succeed || status == SettleStatus::fenced || flight->is_row_replaced)
     shared_->queue.give_back(settlement.token.id, flight->keys);
-  active_work_.flights.erase(settlement.token.id);
+  active_work_.in_flight_events.erase(settlement.token.id);
 }
 
 // Returns whether successes may go into a delivery record instead of their rows, which pays only while new events are
@@ -76,7 +76,8 @@ void Connection::record_settle_result(const Settlement& settlement, SettleStatus
 // for long.
 bool Connection::may_defer_row_writes(std::size_t events, Timestamp time) const {
   const std::optional<Timestamp> oldest = active_work_.unwritten.oldest();
-  return shared_->is_behind && !shared_->must_claim() && active_work_.unwritten.size() + events <= most_unwritten_ &&
+  return shared_->has_backlog && !shared_->must_claim_rows() &&
+         active_work_.unwritten.size() + events <= max_unwritten_rows_ &&
          (!oldest || is_recent(oldest, time, shared_->options.lease)) &&
          !is_recent(shared_->head_of_line_blocked_at, time, kClaimFallbackPeriod);
 }
@@ -86,15 +87,16 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
   auto locked = lock();
   const bool defers_row_writes = may_defer_row_writes(groups.delivered.size(), time);
   locked.unlock();
-  if (!defers_row_writes) write_some_records();
+  if (!defers_row_writes) write_deferred_row_batch();
   std::vector<Completion> events;
   events.reserve(groups.delivered.size());
   for (const auto& [event, at] : groups.delivered) events.emplace_back(event).delivered = time;
-  const Completed completed = defers_row_writes ? Completed{std::vector(events.size(), SettleStatus::locked)}
-                                                : complete(*inner_, events, shared_->options.purge);
+  const CompletionResult completed = defers_row_writes
+                                         ? CompletionResult{std::vector(events.size(), SettleStatus::locked)}
+                                         : complete(*inner_, events, shared_->options.purge);
   // An event whose row is locked by another transaction goes into a record, so it holds up nothing, not even its own
   // aggregate.
-  std::vector<Record> records;
+  std::vector<DeliveryRecord> records;
   for (std::size_t at = 0; at < events.size(); ++at) {
     if (completed.statuses[at] != SettleStatus::locked) continue;
     if (records.empty() || records.back().front().sent != events[at].sent) records.emplace_back();
@@ -103,18 +105,18 @@ void Connection::write_delivered(std::span<const Settlement> settlements, const 
   save_records(*inner_, records);
   log_rows_changed_by_others(completed.changed);
   locked.lock();
-  for (Record& record : records) {
+  for (DeliveryRecord& record : records) {
     record.shrink_to_fit();
     active_work_.unwritten.add(std::move(record), defers_row_writes ? std::nullopt : std::optional(time));
   }
   for (const auto& [event, at] : groups.delivered) record_settle_result(settlements[at], SettleStatus::applied);
 }
 
-// Claims the rows of unclaimed events that have failed or are postponed, and moves their settlements to `usual`. A
+// Claims the rows of unclaimed events that have failed or are postponed, and moves their settlements to `via_store`. A
 // settlement whose row can't be claimed is answered here, as locked or fenced.
 void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlements, SettlementGroups& groups) {
   std::map<std::string_view, std::vector<std::int64_t>> by_owner;
-  for (const std::size_t at : groups.unclaimed)
+  for (const std::size_t at : groups.unclaimed_failures)
     by_owner[settlements[at].token.owner].push_back(settlements[at].token.id);
   for (auto& [owner, ids] : by_owner) {
     std::sort(ids.begin(), ids.end());
@@ -122,7 +124,7 @@ void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlem
   }
   auto locked = lock();
   std::vector<Completion> tried;
-  for (const std::size_t at : groups.unclaimed)
+  for (const std::size_t at : groups.unclaimed_failures)
     if (const InFlightEvent* flight = find_in_flight(settlements[at].token);
         flight != nullptr && !flight->claimed && is_failure(settlements[at].command))
       tried.push_back(flight->completion);
@@ -130,11 +132,11 @@ void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlem
   note_late_cancels(*inner_, tried);  // A delivery that has failed may have arrived all the same.
   locked.lock();
   std::optional<std::string> leases;
-  for (const std::size_t at : groups.unclaimed) {
+  for (const std::size_t at : groups.unclaimed_failures) {
     const Settlement& one = settlements[at];
     const InFlightEvent* flight = find_in_flight(one.token);
     if (flight == nullptr || flight->claimed) {
-      groups.usual.push_back(at);
+      groups.via_store.push_back(at);
       continue;
     }
     // A row that the claim has skipped although it is ours and unchanged must be locked.
@@ -147,28 +149,29 @@ void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlem
   }
 }
 
-std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement> settlements,
-                                                      const SettlementGroups& groups) {
+std::vector<SettleStatus> Connection::settle_via_store(std::span<const Settlement> settlements,
+                                                       const SettlementGroups& groups) {
   std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::fenced);
-  if (groups.usual.empty()) return statuses;
-  std::vector<Settlement> usual;
+  if (groups.via_store.empty()) return statuses;
+  std::vector<Settlement> via_store;
   auto locked = lock();
-  for (const std::size_t at : groups.usual) {
-    Settlement& one = usual.emplace_back(settlements[at]);
+  for (const std::size_t at : groups.via_store) {
+    Settlement& one = via_store.emplace_back(settlements[at]);
     const InFlightEvent* flight = find_in_flight(one.token);
     if (flight == nullptr) continue;
     one.token = flight->claimed.value_or(one.token);
-    if (flight->replaced) one = {.token = one.token, .command = Command::release, .next_retry_time = {}, .reason = {}};
+    if (flight->is_row_replaced)
+      one = {.token = one.token, .command = Command::release, .next_retry_time = {}, .reason = {}};
   }
   locked.unlock();
-  const std::vector<SettleStatus> answered = inner_->settle(usual);
+  const std::vector<SettleStatus> answered = inner_->settle(via_store);
   locked.lock();
   shared_->queue.mark_stale();
-  for (std::size_t place = 0; place < usual.size(); ++place) {
-    const Settlement& one = settlements[groups.usual[place]];
-    statuses[groups.usual[place]] = answered[place];
-    if (is_failure(one.command)) active_work_.claimed_at.clear();
-    if (one.next_retry_time) shared_->queue.note_due(*one.next_retry_time);
+  for (std::size_t place = 0; place < via_store.size(); ++place) {
+    const Settlement& one = settlements[groups.via_store[place]];
+    statuses[groups.via_store[place]] = answered[place];
+    if (is_failure(one.command)) active_work_.last_claim_by_aggregate.clear();
+    if (one.next_retry_time) shared_->queue.record_due_time(*one.next_retry_time);
     if (find_in_flight(one.token) != nullptr) record_settle_result(one, answered[place]);
   }
   return statuses;
@@ -177,21 +180,21 @@ std::vector<SettleStatus> Connection::settle_as_usual(std::span<const Settlement
 bool Connection::write_deferred() {
   claim_in_flight_rows(kSlowDeliveryAge);
   report_cancelled_in_flight();
-  const bool has_written = write_some_records();
+  const bool has_written = write_deferred_row_batch();
   yield_partitions();
   return has_written;
 }
 
-bool Connection::write_some_records() {
+bool Connection::write_deferred_row_batch() {
   auto locked = lock();
   if (active_work_.unwritten.size() == 0) return false;
-  const std::vector<const Record*> records = active_work_.unwritten.begin_write(now());
+  const std::vector<const DeliveryRecord*> records = active_work_.unwritten.begin_write(now());
   if (records.empty()) return false;
   locked.unlock();
-  Written written;
+  RowWriteResult written;
   Timestamp time;
   try {
-    written = write_records(*inner_, records, shared_->options.purge);
+    written = write_rows_of_records(*inner_, records, shared_->options.purge);
     time = now();
   } catch (...) {
     locked.lock();
@@ -214,24 +217,24 @@ void Connection::log_rows_changed_by_others(std::size_t events) const {
 
 std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Duration lease) {
   std::vector<SettleStatus> statuses(tokens.size(), SettleStatus::applied);
-  std::vector<Token> usual;
+  std::vector<Token> via_store;
   std::vector<std::size_t> places;
   auto locked = lock();
   bool is_renewed = false;
   for (std::size_t at = 0; at < tokens.size(); ++at) {
     const InFlightEvent* flight = find_in_flight(tokens[at]);
     if (flight == nullptr || flight->claimed) {
-      usual.push_back(flight == nullptr ? tokens[at] : *flight->claimed);
+      via_store.push_back(flight == nullptr ? tokens[at] : *flight->claimed);
       places.push_back(at);
       continue;
     }
     if (flight->gone) continue;
     if (!std::exchange(is_renewed, true)) shared_->renew(*inner_, now());
-    if (flight->lost) statuses[at] = SettleStatus::fenced;
+    if (flight->is_partition_lost) statuses[at] = SettleStatus::fenced;
   }
   locked.unlock();
-  if (usual.empty()) return statuses;
-  const std::vector<SettleStatus> extended = inner_->extend(usual, lease);
+  if (via_store.empty()) return statuses;
+  const std::vector<SettleStatus> extended = inner_->extend(via_store, lease);
   for (std::size_t place = 0; place < places.size(); ++place) statuses[places[place]] = extended[place];
   return statuses;
 }
@@ -242,11 +245,12 @@ PublishedPage Connection::published(const PublishedRequest& request) {
   std::optional<Position> open;
   const auto note_open = [&](const Position& position) { open = std::min(open.value_or(position), position); };
   auto locked = lock();
-  for (const auto& [id, flight] : active_work_.flights)
+  for (const auto& [id, flight] : active_work_.in_flight_events)
     if (flight.token.owner == request.owner && accepts(request.routes, flight.keys.publish_channel, flight.keys.topic))
       note_open({flight.completion.sent, id});
   locked.unlock();
-  if (const std::vector<RecordName> names = record_names(*inner_); !names.empty()) note_open(names.front().first);
+  if (const std::vector<DeliveryRecordName> names = record_names(*inner_); !names.empty())
+    note_open(names.front().first);
   PublishedPage page = inner_->published(request);
   if (page.in_progress) note_open(*page.in_progress);
   page.in_progress = open;

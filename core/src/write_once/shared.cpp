@@ -32,8 +32,9 @@ bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
 bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(previous_claim_at_, now, options.lease / 4); }
 
 bool WriteOnce::Shared::is_idle() const {
-  return active_work.unwritten.size() == 0 && std::none_of(active_work.flights.begin(), active_work.flights.end(),
-                                                           [](const auto& one) { return one.second.is_unclaimed(); });
+  return active_work.unwritten.size() == 0 &&
+         std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(),
+                      [](const auto& one) { return one.second.is_unclaimed(); });
 }
 
 bool WriteOnce::Shared::is_slow() const {
@@ -66,7 +67,7 @@ bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now)
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
   if ((has_conflicting_relay_ || is_awaited) && !is_recent(conflict_checked_at_, now, kLeaseCheckInterval))
     check_for_conflicting_relay(store, now);
-  const bool yields = must_claim() && is_idle();
+  const bool yields = must_claim_rows() && is_idle();
   if (yields && leased_at_) resign(store);
   return yields;
 }
@@ -86,7 +87,7 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
   try {
     if (is_lease_certainly_valid(now) || !is_alone() || (is_busy(now) && !yields)) {
       if (yields && holders && holders->others) return std::nullopt;  // They yield too, or have room for the work.
-      follows_own_claims_ = follows_own_claims_ && holders && !holders->others;
+      claimed_last_without_lease_ = claimed_last_without_lease_ && holders && !holders->others;
       renew(store, store.now());
       return std::nullopt;
     }
@@ -95,8 +96,8 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
     if (error.code() != ErrorCode::full || !is_alone()) throw;
   }
   lease_renewed_at_.reset();
-  follows_own_claims_ = true;
-  queue.forget();
+  claimed_last_without_lease_ = true;
+  queue.discard_list();
   return std::move(holders->note);
 }
 
@@ -104,14 +105,15 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector<PartitionLease::Demand> demands(lease.routes());
   for (std::size_t route = 0; route < demands.size(); ++route) {
     demands[route].wanted = wants_partitions_of(route, now);
-    demands[route].takes_rest = !demands[route].wanted && options.gates[route]->next_time(now) <= now;
+    demands[route].takes_unwanted_partitions = !demands[route].wanted && options.gates[route]->next_time(now) <= now;
   }
-  for (const auto& [id, flight] : active_work.flights)
-    if (flight.is_unclaimed() && !flight.lost) demands[flight.route].busy.bits |= flight.keys.partition().bits;
+  for (const auto& [id, flight] : active_work.in_flight_events)
+    if (flight.is_unclaimed() && !flight.is_partition_lost)
+      demands[flight.route].busy.bits |= flight.keys.partition().bits;
   lease_renewed_at_.reset();
   leased_at_ = now;
   lease.renew_routes(store, demands);
-  mark_lost_outside(
+  mark_lost_unless_in_partitions(
       [&](std::size_t route) { return Partitions{lease.share(route).kept.bits & ~lease.share(route).gained.bits}; });
   bool has_gained = false;
   bool is_needed = false;
@@ -121,11 +123,11 @@ void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   }
   if (has_gained) {
     must_load_records_ = true;
-    last_position_.reset();
-    queue.forget();
-    if (!follows_own_claims_) ++takeovers;
+    last_replay_position_time_.reset();
+    queue.discard_list();
+    if (!claimed_last_without_lease_) ++takeover_count;
   }
-  follows_own_claims_ = false;
+  claimed_last_without_lease_ = false;
   // A conflicting relay registers itself and then waits for the leases. This relay renews its lease and then reads the
   // list of relays. So at least one of the two sees the other.
   check_for_conflicting_relay(store, now);
@@ -148,7 +150,7 @@ void WriteOnce::Shared::check_for_conflicting_relay(IEventRepository& store, Tim
   conflict_checked_at_ = now;
 }
 
-void WriteOnce::Shared::leave_routes_that_are_down(IEventRepository& store) try {
+void WriteOnce::Shared::release_down_route_partitions(IEventRepository& store) try {
   for (std::size_t route = 0; route < options.gates.size(); ++route)
     if (lease.share(route).kept.bits != 0 && options.gates[route]->is_down() &&
         !wants_partitions_of(route, store.now()))
@@ -159,7 +161,7 @@ void WriteOnce::Shared::leave_routes_that_are_down(IEventRepository& store) try 
 
 void WriteOnce::Shared::resign(IEventRepository& store) {
   lease_renewed_at_.reset();
-  mark_lost_outside([](std::size_t) { return Partitions{0}; });
+  mark_lost_unless_in_partitions([](std::size_t) { return Partitions{0}; });
   lease.resign(store);
   leased_at_.reset();
 }
@@ -167,19 +169,21 @@ void WriteOnce::Shared::resign(IEventRepository& store) {
 void WriteOnce::Shared::check_lease(IEventRepository& store, Timestamp now) {
   if (is_lease_certainly_valid(now)) return;
   const std::string note = store.note(lease.note_name()).value_or("");
-  mark_lost_outside([&](std::size_t route) { return lease.own_in(note, route); });
+  mark_lost_unless_in_partitions([&](std::size_t route) { return lease.own_in(note, route); });
 }
 
 // Marks the unclaimed events in flight as lost, unless they are in the partitions that `partitions_of` returns for
 // their route.
-void WriteOnce::Shared::mark_lost_outside(const std::function<Partitions(std::size_t route)>& partitions_of) {
+void WriteOnce::Shared::mark_lost_unless_in_partitions(
+    const std::function<Partitions(std::size_t route)>& partitions_of) {
   std::vector<Partitions> own;
   for (std::size_t route = 0; route < lease.routes(); ++route) own.push_back(partitions_of(route));
-  for (auto& [id, flight] : active_work.flights)
-    if (flight.is_unclaimed() && !own[flight.route].has_hash(flight.keys.partition_hash)) flight.lost = true;
+  for (auto& [id, flight] : active_work.in_flight_events)
+    if (flight.is_unclaimed() && !own[flight.route].has_hash(flight.keys.partition_hash))
+      flight.is_partition_lost = true;
 }
 
-Partitions WriteOnce::Shared::held_of_any_route() const {
+Partitions WriteOnce::Shared::partitions_held_by_any_route() const {
   Partitions all{0};
   for (std::size_t route = 0; route < lease.routes(); ++route) all.bits |= lease.held(route).bits;
   return all;
@@ -198,18 +202,19 @@ ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::v
 void WriteOnce::Shared::record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
   if (result.events.empty()) return;
   is_probe_waiting_[route_of(request)] = false;
-  if (last_position_) last_position_ = std::max(*last_position_, position_of(result.events.back()).time);
+  if (last_replay_position_time_)
+    last_replay_position_time_ = std::max(*last_replay_position_time_, position_of(result.events.back()).time);
   if (request.probe) return;
   const bool is_full = result.events.size() > 1 && (result.events.size() == request.limit || result.more);
   previous_claim_at_ = is_full ? now : last_claim_at_;
   last_claim_at_ = now;
 }
 
-Timestamp WriteOnce::Shared::position_time(IWriteOnceTable& table, Timestamp now) {
+Timestamp WriteOnce::Shared::next_replay_position_time(IWriteOnceTable& table, Timestamp now) {
   const std::optional<Timestamp> stored =
-      !last_position_ || now < *last_position_ ? table.last_position() : std::nullopt;
-  const Timestamp reached = stored ? std::max(*stored, last_position_.value_or(*stored)) : now;
-  return last_position_.emplace(now < reached ? reached + Duration{1} : now);
+      !last_replay_position_time_ || now < *last_replay_position_time_ ? table.last_position() : std::nullopt;
+  const Timestamp reached = stored ? std::max(*stored, last_replay_position_time_.value_or(*stored)) : now;
+  return last_replay_position_time_.emplace(now < reached ? reached + Duration{1} : now);
 }
 
 }  // namespace waybill

@@ -41,17 +41,18 @@ class WriteOnce::Shared {
   /// Takes, renews or drops the lease before a claim. If the relay goes without a lease, this returns the text of the
   /// lease's metadata entry, and the caller's claim must check that the text is unchanged.
   ///
-  /// The relay goes without a lease while events are rare or must_claim() holds, unless another relay holds partitions.
-  /// It then claims as usual, which costs no more than taking a lease would, and lets an idle relay write nothing.
+  /// The relay goes without a lease while events are rare or must_claim_rows() holds, unless another relay holds
+  /// partitions. It then claims as usual, which costs no more than taking a lease would, and lets an idle relay write
+  /// nothing.
   [[nodiscard]] std::optional<std::string> maintain_lease(IEventRepository& store, const ClaimRequest& request,
                                                           Timestamp now);
   void renew(IEventRepository& store, Timestamp now);
-  /// Gives up the partitions if must_claim() holds and no event is unwritten or in flight without a claim. Returns
+  /// Gives up the partitions if must_claim_rows() holds and no event is unwritten or in flight without a claim. Returns
   /// whether both conditions hold.
   bool yield_partitions(IEventRepository& store, Timestamp now);
   [[nodiscard]] bool has_lease() const noexcept { return leased_at_.has_value(); }
   /// Gives up at once the partitions of routes that have gone down, or whose probe has found its event.
-  void leave_routes_that_are_down(IEventRepository& store);
+  void release_down_route_partitions(IEventRepository& store);
   void resign(IEventRepository& store);
   /// Unless the lease is certain to hold, reads it and marks as lost the events in partitions that other relays have
   /// taken.
@@ -62,13 +63,13 @@ class WriteOnce::Shared {
   /// Records that a claim has returned events, from which the relay tells whether it is busy enough to need a lease.
   void record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now);
   /// Returns the time of a new choice. Like that of a claim, it is a replay position and must not go back.
-  [[nodiscard]] Timestamp position_time(IWriteOnceTable& table, Timestamp now);
+  [[nodiscard]] Timestamp next_replay_position_time(IWriteOnceTable& table, Timestamp now);
   /// Returns the partitions that the relay holds of any route.
-  [[nodiscard]] Partitions held_of_any_route() const;
+  [[nodiscard]] Partitions partitions_held_by_any_route() const;
   /// Returns whether the relay must claim every event and write every row at once. That is so if a conflicting relay
   /// runs, which sees only the rows, or if deliveries are so slow that holding partitions would keep work from relays
   /// with free slots.
-  [[nodiscard]] bool must_claim() const { return has_conflicting_relay_ || is_slow(); }
+  [[nodiscard]] bool must_claim_rows() const { return has_conflicting_relay_ || is_slow(); }
   /// Sets the function that detects conflicting relays, unless the options have one. Unlike the other methods, it locks
   /// the mutex itself.
   void set_default_conflicting_relay_search(std::function<bool(IEventRepository&)> search);
@@ -79,8 +80,8 @@ class WriteOnce::Shared {
   write_once::ActiveWork active_work;
   write_once::NewEventQueue queue;
   /// How often the relay has gained partitions that a crashed relay may have held.
-  std::uint64_t takeovers{0};
-  bool is_behind{false};  ///< The last choice has left events that could have been taken.
+  std::uint64_t takeover_count{0};
+  bool has_backlog{false};  ///< The last choice has left events that could have been taken.
   std::optional<Timestamp> head_of_line_blocked_at{};
 
  private:
@@ -91,7 +92,7 @@ class WriteOnce::Shared {
   [[nodiscard]] bool wants_partitions_of(std::size_t route, Timestamp now) const;
   [[nodiscard]] bool is_renewal_due(Timestamp now) const;
   void check_for_conflicting_relay(IEventRepository& store, Timestamp now);
-  void mark_lost_outside(const std::function<Partitions(std::size_t route)>& partitions_of);
+  void mark_lost_unless_in_partitions(const std::function<Partitions(std::size_t route)>& partitions_of);
 
   std::optional<Timestamp> lease_renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
   std::optional<Timestamp> leased_at_;         ///< Others wait for the relay until one lease after this.
@@ -101,10 +102,10 @@ class WriteOnce::Shared {
   std::optional<Timestamp> conflict_checked_at_;
   bool must_load_records_{false};
   Timestamp records_loaded_at_{};
-  bool follows_own_claims_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
+  bool claimed_last_without_lease_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
   std::optional<Timestamp> last_claim_at_;
   std::optional<Timestamp> previous_claim_at_;
-  std::optional<Timestamp> last_position_;
+  std::optional<Timestamp> last_replay_position_time_;
 };
 
 }  // namespace waybill

@@ -10,9 +10,9 @@
 
 namespace waybill::write_once {
 
-void UnwrittenRows::add(Record record, std::optional<Timestamp> found_locked) {
+void UnwrittenRows::add(DeliveryRecord record, std::optional<Timestamp> found_locked_at) {
   event_count_ += record.size();
-  entries_.push_back({std::move(record), false, found_locked});
+  entries_.push_back({std::move(record), false, found_locked_at});
 }
 
 void UnwrittenRows::load(IEventRepository& store, Timestamp now, Duration least_age) {
@@ -20,9 +20,9 @@ void UnwrittenRows::load(IEventRepository& store, Timestamp now, Duration least_
   for (const Entry& entry : entries_) known.insert(name_of(entry.record));
   // A record that is gone may have been replaced by a shorter one, which only another listing shows.
   for (bool again = true; std::exchange(again, false);)
-    for (const RecordName& name : record_names(store)) {
+    for (const DeliveryRecordName& name : record_names(store)) {
       if (std::chrono::abs(now - name.first.time) < least_age || !known.insert(name.text).second) continue;
-      Record record = load_record(store, name);
+      DeliveryRecord record = read_or_discard_record(store, name);
       again = again || record.empty();
       if (!record.empty()) add(std::move(record));
     }
@@ -39,39 +39,41 @@ std::vector<std::int64_t> UnwrittenRows::ids() const {
 
 std::optional<Timestamp> UnwrittenRows::oldest() const {
   for (const Entry& entry : entries_)
-    if (!entry.found_locked) return entry.record.front().delivered;
+    if (!entry.found_locked_at) return entry.record.front().delivered;
   return std::nullopt;
 }
 
-bool UnwrittenRows::has_locked() const {
-  return std::any_of(entries_.begin(), entries_.end(), [](const Entry& one) { return one.found_locked.has_value(); });
+bool UnwrittenRows::has_locked_rows() const {
+  return std::any_of(entries_.begin(), entries_.end(),
+                     [](const Entry& one) { return one.found_locked_at.has_value(); });
 }
 
-std::vector<const Record*> UnwrittenRows::begin_write(Timestamp now) {
-  std::vector<const Record*> records;
+std::vector<const DeliveryRecord*> UnwrittenRows::begin_write(Timestamp now) {
+  std::vector<const DeliveryRecord*> records;
   std::size_t rows = 0;
-  for (auto entry = entries_.begin(); entry != entries_.end() && rows < kRowsPerWrite; ++entry) {
-    if (entry->reserved) continue;
-    if (entry->found_locked && std::chrono::abs(now - *entry->found_locked) < kLongestLockedPause) continue;
-    entry->reserved = true;
+  for (auto entry = entries_.begin(); entry != entries_.end() && rows < kDeferredRowsPerTxn; ++entry) {
+    if (entry->is_being_written) continue;
+    if (entry->found_locked_at && std::chrono::abs(now - *entry->found_locked_at) < kMaxLockedRowRetryDelay) continue;
+    entry->is_being_written = true;
     rows += entry->record.size();
     records.push_back(&entry->record);
   }
   return records;
 }
 
-void UnwrittenRows::end_write(std::span<const Record* const> records, std::vector<Record>* locked, Timestamp now) {
+void UnwrittenRows::end_write(std::span<const DeliveryRecord* const> records, std::vector<DeliveryRecord>* locked,
+                              Timestamp now) {
   auto entry = entries_.begin();
-  for (const Record* record : records) {
+  for (const DeliveryRecord* record : records) {
     while (&entry->record != record) ++entry;
-    entry->reserved = false;
+    entry->is_being_written = false;
     if (locked == nullptr) continue;
     event_count_ -= record->size();
     written_event_count_ += record->size();
     entry = entries_.erase(entry);
   }
   if (locked == nullptr) return;
-  for (Record& left : *locked) add(std::move(left), now);
+  for (DeliveryRecord& left : *locked) add(std::move(left), now);
 }
 
 }  // namespace waybill::write_once

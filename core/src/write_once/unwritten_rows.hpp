@@ -15,9 +15,9 @@ namespace waybill::write_once {
 /// the same ones. Records stay in the list, earliest first, until end_write() confirms the write.
 class UnwrittenRows {
  public:
-  /// Set `found_locked` to the present if another transaction has locked the record's rows. The next try then waits a
-  /// little.
-  void add(Record record, std::optional<Timestamp> found_locked = std::nullopt);
+  /// Set `found_locked_at` to the present if another transaction has locked the record's rows. The next try then waits
+  /// a little.
+  void add(DeliveryRecord record, std::optional<Timestamp> found_locked_at = std::nullopt);
   /// Adds the store's records that are not in the list yet, except those sent less than `least_age` from `now`.
   void load(IEventRepository& store, Timestamp now, Duration least_age);
 
@@ -29,19 +29,19 @@ class UnwrittenRows {
   /// Returns the delivery time of the first record that does not wait for a locked row, if there is one.
   [[nodiscard]] std::optional<Timestamp> oldest() const;
   /// Returns whether any record waits for rows that other transactions have locked.
-  [[nodiscard]] bool has_locked() const;
+  [[nodiscard]] bool has_locked_rows() const;
 
   /// Reserves the records of one transaction, which stay valid until end_write(). Returns none if none is due.
-  [[nodiscard]] std::vector<const Record*> begin_write(Timestamp now);
+  [[nodiscard]] std::vector<const DeliveryRecord*> begin_write(Timestamp now);
   /// Removes the reserved records, and adds `locked`, the parts that could not be written. Pass nullptr if the write
   /// has failed: the records then stay, and are no longer reserved.
-  void end_write(std::span<const Record* const> records, std::vector<Record>* locked, Timestamp now);
+  void end_write(std::span<const DeliveryRecord* const> records, std::vector<DeliveryRecord>* locked, Timestamp now);
 
  private:
   struct Entry {
-    Record record;
-    bool reserved{false};
-    std::optional<Timestamp> found_locked{};
+    DeliveryRecord record;
+    bool is_being_written{false};
+    std::optional<Timestamp> found_locked_at{};
   };
 
   std::list<Entry> entries_;

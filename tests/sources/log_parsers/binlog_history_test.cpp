@@ -12,13 +12,13 @@ using mysql::FileMatch;
 /// At first the server is as the reader has left it.
 struct BinlogCase {
   [[nodiscard]] FileMatch verdict() const {
-    return mysql::fit_by_file(position, place,
-                              {uuid, node, [&] { return files; }, [&](const std::string&) { return begun; },
-                               [&](const mysql::GtidSet&) { return has_executed; }});
+    return mysql::match_position_by_file(position, place,
+                                         {uuid, node, [&] { return files; }, [&](const std::string&) { return begun; },
+                                          [&](const mysql::GtidSet&) { return has_executed; }});
   }
 
   logs::LogPosition position{.server = "uuid", .node = "1 db:3306"};
-  mysql::BinlogPlace place{.file = "log.999999", .offset = 500, .file_begun = 1000};
+  mysql::BinlogPosition place{.file = "log.999999", .offset = 500, .file_created_unix_seconds = 1000};
   std::string uuid{"uuid"};
   std::string node{"1 db:3306"};
   std::vector<mysql::BinlogServer::File> files{{"log.999998", 900}, {"log.999999", 500}};
@@ -33,7 +33,7 @@ TEST_CASE_METHOD(BinlogCase,
   place.has_gtids = GENERATE(false, true);
   CHECK(verdict() == FileMatch::fits);
   node = "1 other:3306";
-  place.file_begun = 0;  // It is not known.
+  place.file_created_unix_seconds = 0;  // It is not known.
   CHECK(verdict() == FileMatch::fits);
 }
 

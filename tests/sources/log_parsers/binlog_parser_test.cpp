@@ -302,13 +302,13 @@ TEST_CASE_METHOD(ScriptedBinlog, "binlog: a position given by GTIDs has no file 
 TEST_CASE_METHOD(ScriptedBinlog, "binlog: the position includes the creation time of its file") {
   describe_format(false);
   (void)read();
-  CHECK(parser->place().file_begun == seconds++);
+  CHECK(parser->place().file_created_unix_seconds == seconds++);
   rotate("log.000002");
   (void)read();
-  CHECK(parser->place().file_begun == 0);
+  CHECK(parser->place().file_created_unix_seconds == 0);
   describe_format(false);
   (void)read();
-  CHECK(parser->place().file_begun == seconds);
+  CHECK(parser->place().file_created_unix_seconds == seconds);
 }
 
 TEST_CASE_METHOD(ScriptedBinlog,
@@ -328,7 +328,7 @@ TEST_CASE_METHOD(ScriptedBinlog,
   CHECK_FALSE(parser->has_caught_up());
 
   const auto at_gtid = [](const char* gtid, bool counts) {
-    return mysql::BinlogPlace{"log.000001", 4, 0, counts, mysql::GtidSet::parse(gtid)};
+    return mysql::BinlogPosition{"log.000001", 4, 0, counts, mysql::GtidSet::parse(gtid)};
   };
   follow(at_gtid("0-5-7", true), at_gtid("0-5-7", true));
   CHECK(parser->has_caught_up());
@@ -430,13 +430,14 @@ TEST_CASE("binlog: a logged statement affects the outbox only if it alters, trun
         {"INSERT INTO outbox VALUES (1)", "insert low_priority ignore `shop` . `outbox` SET a = 1",
          "REPLACE DELAYED outbox VALUES (1)", "INSERT HIGH_PRIORITY INTO \"outbox\"(a) VALUES (1)",
          "LOAD DATA INFILE 'orders' REPLACE INTO TABLE outbox", "/* a */ -- b\n# c\n INSERT outbox SET a = 1"});
-  check(empties, {"TRUNCATE outbox", "truncate table shop.outbox", "/*!50100 TRUNCATE */ outbox",
-                  "/*M!100100 TRUNCATE outbox */"});
+  check(truncates, {"TRUNCATE outbox", "truncate table shop.outbox", "/*!50100 TRUNCATE */ outbox",
+                    "/*M!100100 TRUNCATE outbox */"});
   check(replaces, {"CREATE OR REPLACE TABLE outbox (a INT)", "DROP TABLE IF EXISTS orders, outbox"});
-  check(moves, {"RENAME TABLE new TO outbox", "ALTER TABLE new RENAME outbox", "ALTER TABLE outbox ADD a INT FIRST",
-                "ALTER TABLE outbox MODIFY a INT AFTER b", "ALTER TABLE outbox CHANGE a b INT",
-                "ALTER TABLE outbox DROP `key`", "ALTER ONLINE TABLE outbox DROP INDEX i, DROP COLUMN a",
-                "ALTER TABLE outbox RENAME COLUMN a TO b"});
+  check(
+      reorders_columns,
+      {"RENAME TABLE new TO outbox", "ALTER TABLE new RENAME outbox", "ALTER TABLE outbox ADD a INT FIRST",
+       "ALTER TABLE outbox MODIFY a INT AFTER b", "ALTER TABLE outbox CHANGE a b INT", "ALTER TABLE outbox DROP `key`",
+       "ALTER ONLINE TABLE outbox DROP INDEX i, DROP COLUMN a", "ALTER TABLE outbox RENAME COLUMN a TO b"});
   check(alters,
         {"ALTER TABLE outbox ADD `first` INT COMMENT 'after'", "ALTER TABLE outbox DROP INDEX i, RENAME KEY a TO b",
          "CREATE TABLE IF NOT EXISTS outbox (a INT)", "CREATE INDEX i ON outbox (a)", "DROP INDEX i ON outbox",
@@ -450,9 +451,9 @@ TEST_CASE("binlog: a logged statement affects the outbox only if it alters, trun
         std::vector<std::string>{"shop_1.outbox_1", "shop_2.outbox_2"});
   CHECK(mysql::effect_on(shards, "shop_1", "CREATE TABLE outbox_2 LIKE outbox_1").tables.size() == 1);
   CHECK(mysql::effect_on({"shop", "outbox"}, "other", "TRUNCATE outbox").kind == none);
-  CHECK(mysql::effect_on({"shop", "table"}, "other", "TRUNCATE TABLE shop.`table`").kind == empties);
-  CHECK(mysql::effect_on({"shop", "table"}, "shop", "TRUNCATE TABLE `table`").kind == empties);
-  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "SHOP", "TRUNCATE OUTBOX").kind == empties);
+  CHECK(mysql::effect_on({"shop", "table"}, "other", "TRUNCATE TABLE shop.`table`").kind == truncates);
+  CHECK(mysql::effect_on({"shop", "table"}, "shop", "TRUNCATE TABLE `table`").kind == truncates);
+  CHECK(mysql::effect_on({"Shop", "Outbox", true}, "SHOP", "TRUNCATE OUTBOX").kind == truncates);
   CHECK(mysql::effect_on({"Shop", "Outbox", true}, "other", "TRUNCATE OUTBOX").kind == none);
 }
 

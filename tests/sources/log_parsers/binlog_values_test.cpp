@@ -11,11 +11,11 @@ namespace {
 using RowValues = std::vector<std::optional<std::string_view>>;
 
 /// `column` is the type's number and its metadata.
-mysql::ColumnImage image_of(const char* column) {
+mysql::ColumnLayout image_of(const char* column) {
   const std::string bytes = hex(column);
   mysql::ByteReader metadata(bytes);
   const std::uint8_t type = metadata.byte();
-  const mysql::ColumnImage image = mysql::read_column_image(type, metadata);
+  const mysql::ColumnLayout image = mysql::read_column_layout(type, metadata);
   REQUIRE(metadata.empty());
   return image;
 }
@@ -27,7 +27,8 @@ std::string shown(const char* column, const char* declared, const std::string& s
   mysql::RowImages rows(mysql::EventType::write_rows_v1, body, images);
   RowValues values;
   REQUIRE(rows.next(values));
-  std::string text(mysql::ValueFormat(images[0], declared, mysql::JsonBlanks::as_select).text(values.at(0).value()));
+  std::string text(mysql::ColumnValueFormatter(images[0], declared, mysql::JsonSpacing::like_select_output)
+                       .text(values.at(0).value()));
   REQUIRE_FALSE(rows.next(values));
   return text;
 }
@@ -213,7 +214,7 @@ TEST_CASE("binlog: binary JSON objects and arrays are decoded, and malformed one
   const std::string object = hex("00 0200 2800 1200 0100 1300 0200 0c 1500 02 1700") + "abc" + with_length("x") + array;
   check_json(object, R"({"a": "x", "bc": [true, 65535, -1]})");
   std::string text = "before ";
-  mysql::append_json(text, object, mysql::JsonBlanks::none);
+  mysql::append_json(text, object, mysql::JsonSpacing::none);
   CHECK(text == R"(before {"a":"x","bc":[true,65535,-1]})");
 
   std::string nested = hex("0000 0400");
@@ -221,7 +222,7 @@ TEST_CASE("binlog: binary JSON objects and arrays are decoded, and malformed one
     nested = hex("0100") + little(nested.size() + 7, 2) + hex("02 0700") + nested;
   check_json(hex("02") + nested, std::string(100, '[') + std::string(100, ']'));
   const auto refused = [&](const char* document) {
-    return refusal([&] { mysql::append_json(text, hex(document), mysql::JsonBlanks::none); });
+    return refusal([&] { mysql::append_json(text, hex(document), mysql::JsonSpacing::none); });
   };
   CHECK_THAT(refused("02 0100 0700 02 0000"), Contains("refers to itself"));
   CHECK_THAT(refused("0d 0000000000000000"), Contains("unknown type"));
@@ -261,7 +262,7 @@ TEST_CASE("binlog: a table map's column names are used only if all are present")
   const std::string numbers = hex("fa fc0102 fd010203 fe0102030405060708");
   mysql::ByteReader bytes(numbers);
   for (const std::uint64_t number : {250ULL, 0x0201ULL, 0x030201ULL, 0x0807060504030201ULL})
-    CHECK(mysql::packed_number(bytes) == number);
+    CHECK(mysql::read_length_encoded_integer(bytes) == number);
   CHECK(bytes.empty());
 }
 

@@ -46,14 +46,14 @@ TEST_CASE("binlog: a GTID set is parsed from MySQL's and MariaDB's text, and enc
 
 TEST_CASE("log: the stored text of a position is parsed and written back unchanged") {
   const std::string at = "gtid 0-1-10 4000000000 1700000000 my log.000007";
-  const mysql::BinlogPlace place = mysql::BinlogPlace::parse(at);
+  const mysql::BinlogPosition place = mysql::BinlogPosition::parse(at);
   CHECK(place.has_gtids);
   CHECK(place.gtids.text() == "0-1-10");
   CHECK(place.offset == 4'000'000'000);
-  CHECK(place.file_begun == 1'700'000'000);
+  CHECK(place.file_created_unix_seconds == 1'700'000'000);
   CHECK(place.file == "my log.000007");
   CHECK(place.text() == at);
-  CHECK(mysql::BinlogPlace::parse("file  4 0 log.000001").text() == "file  4 0 log.000001");
+  CHECK(mysql::BinlogPosition::parse("file  4 0 log.000001").text() == "file  4 0 log.000001");
 
   const std::string lines = "server a b\nat " + at + "\ntransaction 0-1:11\nrows 3\ngeneration @5\n";
   for (const char* more :
@@ -72,8 +72,8 @@ TEST_CASE("log: an unrelated file is not mistaken for a position file") {
 }
 
 TEST_CASE("log: a position survives serialisation, and tables with equal columns are stored once") {
-  logs::LogPosition position{.reader = "a b", .turn = 2, .store = "s", .written = Timestamp{Duration{3}}};
-  position.has_outlasted = position.is_complete = position.fills_gap = true;
+  logs::LogPosition position{.reader = "a b", .fencing_token = 2, .store = "s", .written = Timestamp{Duration{3}}};
+  position.has_slot_survived_restart = position.is_complete = position.fills_gap = true;
   position.seen.add({7, UINT64_MAX});
   const logs::TableShape shape{{{.name = "id", .type = "int", .collation = {}}}};
   position.shapes = {{"shop.a b", shape}, {"shop.c", shape}, {"shop.d", {shape.columns, true}}};
@@ -84,7 +84,7 @@ TEST_CASE("log: a position survives serialisation, and tables with equal columns
   CHECK_THAT(text, Contains("tables =shop.a%20b =shop.c\ncolumn id\t\tint\ntables =shop.d\nextended\ncolumn id"));
   CHECK(logs::LogPosition::parse(text).text() == text);
   for (const std::optional<std::string>& value : {std::optional<std::string>{}, {""}, {std::string("% \n\0\xFF", 5)}})
-    CHECK(logs::value_of_word(logs::word_of(value)) == value);
+    CHECK(logs::decode_word(logs::encode_word(value)) == value);
 }
 
 TEST_CASE("log: after a gap in the log, all missed rows are found in the table with few repeats") {
@@ -93,7 +93,7 @@ TEST_CASE("log: after a gap in the log, all missed rows are found in the table w
   std::vector<logs::RankedFingerprint> rows;
   for (std::uint64_t count = 0; count < 100'000; ++count) rows.push_back({1000 + count + chance() % 50, chance()});
   const std::size_t first_missed = rows.size() - 100;
-  logs::SeenRows seen;
+  logs::ReadRowsSummary seen;
   for (std::size_t at = 0; at < first_missed; ++at) seen.add(rows[at]);
   CHECK(seen.text().size() < 1200);
   std::size_t most_repeated = 1000;
@@ -103,7 +103,7 @@ TEST_CASE("log: after a gap in the log, all missed rows are found in the table w
   SECTION("a restore has given a key again") {
     rows[first_missed - 1] = rows.back() = {rows[first_missed - 1].rank, 1};
   }
-  logs::SeenRows::Comparison comparison(logs::SeenRows::parse(seen.text()));
+  logs::ReadRowsSummary::Comparison comparison(logs::ReadRowsSummary::parse(seen.text()));
   for (const logs::RankedFingerprint& row : rows)
     comparison.count(row, row.fingerprint < first_cancelled || row.rank % 9 != 0);
   const auto is_read = [&](logs::RankedFingerprint row) { return comparison.may_be_missed(row); };
@@ -113,7 +113,7 @@ TEST_CASE("log: after a gap in the log, all missed rows are found in the table w
   seen = comparison.confirmed();
   for (const logs::RankedFingerprint& row : rows)
     if (is_read(row)) seen.add(row);
-  logs::SeenRows::Comparison next(seen);
+  logs::ReadRowsSummary::Comparison next(seen);
   for (const logs::RankedFingerprint& row : rows) next.count(row, true);
   CHECK(std::none_of(rows.begin(), rows.end(), [&](logs::RankedFingerprint row) { return next.may_be_missed(row); }));
 }
@@ -121,7 +121,7 @@ TEST_CASE("log: after a gap in the log, all missed rows are found in the table w
 TEST_CASE("log: times are parsed from Unix counts of any unit, dates, and times with or without a zone") {
   const auto check = [](const char* given, const std::string& expected) {
     INFO(given);
-    const std::optional<logs::WrittenTime> read = logs::read_written_time(given);
+    const std::optional<logs::ParsedColumnTime> read = logs::parse_column_time(given);
     CHECK((read ? format_time(read->time) + (read->is_local ? " local" : "") : "none") == expected);
   };
   check("1700000000", "2023-11-14T22:13:20.000000Z");

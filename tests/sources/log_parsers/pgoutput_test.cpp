@@ -42,7 +42,7 @@ TEST_CASE("pgoutput: an inserted row distinguishes NULL from empty text, and ref
 TEST_CASE("pgoutput: a value is shown as its cast to text, and a bytea as its bytes") {
   const auto plain = [](const char* sent, const char* type) {
     std::string room;
-    return std::string(postgres::plain_value(sent, type, room));
+    return std::string(postgres::value_as_select_text(sent, type, room));
   };
   CHECK(plain("t", "bool") == "true");
   CHECK(plain("f", "bool") == "false");

@@ -19,7 +19,7 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
   ScriptedBinlog() { follow({"log.000001", 4}, {"log.000009", 4}); }
 
   /// Starts a new parser for the events that are written from now on.
-  void follow(mysql::BinlogPlace start, mysql::BinlogPlace end) {
+  void follow(mysql::BinlogPosition start, mysql::BinlogPosition end) {
     parser.emplace(static_cast<Handler&>(*this), mysql::FollowedTable{"shop", "outbox"}, std::move(start),
                    std::move(end));
   }
@@ -94,17 +94,17 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
     if (sent_ == events_.size()) return std::nullopt;
     return events_[sent_++];
   }
-  void take_table_map(const mysql::TableName& /*name*/, std::string_view body) override {
+  void on_table_map(const mysql::TableMapName& /*name*/, std::string_view body) override {
     images_ = mysql::read_table_map(mysql::ByteReader(body)).images;
   }
-  void take_rows(EventType type, std::string_view body, const std::string& name, Timestamp time) override {
+  void on_inserted_rows(EventType type, std::string_view body, const std::string& name, Timestamp time) override {
     mysql::RowImages rows(type, body, images_);
     for (std::vector<std::optional<std::string_view>> values; rows.next(values);)
       note(values.at(0).value().substr(0, values[0]->find(' ')), name, time);
   }
-  void take_statement(const mysql::Effect& effect, const std::string& name, Timestamp time) override {
+  void on_table_statement(const mysql::EffectOnTables& effect, const std::string& name, Timestamp time) override {
     using enum mysql::StatementEffect;
-    note(effect.kind == inserts ? "(inserts)" : effect.kind == empties ? "(empties)" : "(alters)", name, time);
+    note(effect.kind == inserts ? "(inserts)" : effect.kind == truncates ? "(empties)" : "(alters)", name, time);
   }
   void note(std::string_view what, const std::string& name, Timestamp time) {
     found_.append(found_.empty() ? "" : " ").append(what);
@@ -114,7 +114,7 @@ class ScriptedBinlog : mysql::BinlogParser::Handler {
 
   std::vector<std::string> events_;
   std::size_t sent_{0};
-  std::vector<mysql::ColumnImage> images_;
+  std::vector<mysql::ColumnLayout> images_;
   std::string found_;
 };
 

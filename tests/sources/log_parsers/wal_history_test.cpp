@@ -15,7 +15,7 @@ struct WalCase {
   [[nodiscard]] std::string verdict() const {
     const postgres::SharedHistory shared = postgres::shared_history(
         position, server, {[&] { return history; }, [&] { return slot; }, [&](postgres::Lsn) { return first; }});
-    return std::to_string(shared.known / 0x100) + ' ' + std::to_string(shared.resume / 0x100) +
+    return std::to_string(shared.known / 0x100) + ' ' + std::to_string(shared.safe_resume_lsn / 0x100) +
            (shared.has_diverged ? " diverged" : "");
   }
 
@@ -26,8 +26,8 @@ struct WalCase {
       .transaction = "0/200",
       .committed = Timestamp{std::chrono::sys_days{std::chrono::year{2000} / 1 / 1}} + Duration{kCommitTime}};
   postgres::ServerIdentity server{"77", 2, 0x900, "monday"};
-  postgres::ReplicationSlot::State slot{.has_slot = true, .confirmed = 0x100};
-  std::optional<postgres::Begin> first;
+  postgres::ReplicationSlot::State slot{.has_slot = true, .confirmed_flush_lsn = 0x100};
+  std::optional<postgres::BeginMessage> first;
   std::string history;
 };
 
@@ -40,7 +40,7 @@ TEST_CASE_METHOD(WalCase, "wal: a position is valid on a server that has not res
 }
 
 TEST_CASE_METHOD(WalCase, "wal: a log that ends before the last transaction read is detected as diverged") {
-  server.started = GENERATE("monday", "tuesday");
+  server.postmaster_start_time = GENERATE("monday", "tuesday");
   server.end = GENERATE(0x100U, 0x200U);
   slot.has_slot = false;
   CHECK(verdict() == "0 0 diverged");
@@ -48,8 +48,8 @@ TEST_CASE_METHOD(WalCase, "wal: a log that ends before the last transaction read
 
 TEST_CASE_METHOD(WalCase,
                  "wal: after a server restart, a position is valid only if its commit is found with the same time") {
-  server.started = "tuesday";
-  slot.confirmed = GENERATE(0x100U, 0x200U);
+  server.postmaster_start_time = "tuesday";
+  slot.confirmed_flush_lsn = GENERATE(0x100U, 0x200U);
   CHECK(verdict() == "0 0 diverged");
   first = {0x200, kCommitTime + 1, 5};
   CHECK(verdict() == "0 0 diverged");
@@ -61,10 +61,10 @@ TEST_CASE_METHOD(WalCase,
 
 TEST_CASE_METHOD(WalCase,
                  "wal: if the slot can't confirm the last transaction, nothing after the slot's position is skipped") {
-  server.started = "tuesday";
+  server.postmaster_start_time = "tuesday";
   SECTION("it is gone") { slot.has_slot = false; }
   SECTION("it is invalid") { slot.is_invalidated = true; }
-  SECTION("it has passed it") { slot.confirmed = 0x201; }
+  SECTION("it has passed it") { slot.confirmed_flush_lsn = 0x201; }
   SECTION("the position has no time") { position.committed = {}; }
   CHECK(verdict() == "3 0");
 }
@@ -89,11 +89,11 @@ TEST_CASE_METHOD(WalCase, "wal: a position is valid on a later timeline up to th
 TEST_CASE_METHOD(WalCase,
                  "wal: a slot is not advanced to a position from before a restart, or during the initial table read") {
   logs::LogPosition other = position;
-  CHECK(postgres::may_release(position, other, 0x300));
-  CHECK_FALSE(postgres::may_release(position, other, 0x301));
+  CHECK(postgres::may_advance_slot(position, other, 0x300));
+  CHECK_FALSE(postgres::may_advance_slot(position, other, 0x301));
   GENERATE(false, true) ? void(other.reads_existing = true) : void(other.node = "tuesday");
-  CHECK_FALSE(postgres::may_release(position, other, 0));
-  CHECK_FALSE(postgres::may_release(other, position, 0));
+  CHECK_FALSE(postgres::may_advance_slot(position, other, 0));
+  CHECK_FALSE(postgres::may_advance_slot(other, position, 0));
 }
 
 }  // namespace waybill::test::formats

@@ -23,16 +23,16 @@ namespace {
 
 using Path = std::array<char, PATH_MAX + 64>;
 using Segment = ElfW(Phdr);
-using Word = std::uintptr_t;
+using MachineWord = std::uintptr_t;
 
 // A tarball and a wheel of different releases may share /usr/local, so neither looks in the other's folder.
 #ifdef WAYBILL_FOR_WHEEL
 /// The first is in a wheel that is only unpacked, as in the cache to which uv links.
-constexpr std::array kFolders{"data/libexec/waybill", "libexec/waybill"};
-constexpr const char* kWhenMissing = "install the wheel waybill-bin again, and link to its bin/waybill";
+constexpr std::array kLibraryFolders{"data/libexec/waybill", "libexec/waybill"};
+constexpr const char* kMissingLoaderAdvice = "install the wheel waybill-bin again, and link to its bin/waybill";
 #else
-constexpr std::array kFolders{"lib/waybill"};
-constexpr const char* kWhenMissing = "keep bin/ and lib/ of the archive together, and link to bin/waybill";
+constexpr std::array kLibraryFolders{"lib/waybill"};
+constexpr const char* kMissingLoaderAdvice = "keep bin/ and lib/ of the archive together, and link to bin/waybill";
 #endif
 
 /// The exit status is the one that a shell gives for a program that can't be started.
@@ -42,13 +42,13 @@ constexpr const char* kWhenMissing = "keep bin/ and lib/ of the archive together
 }
 
 /// Returns the path of `name` beside the libraries. A symbolic link to the launcher leads there too.
-Path bundled(const char* name) {
+Path bundled_file_path(const char* name) {
   Path own{};
   if (::readlink("/proc/self/exe", own.data(), PATH_MAX) < 0) fail("/proc/self/exe", "mount /proc");
   for (int level = 0; level < 2; ++level)
     if (char* slash = std::strrchr(own.data(), '/')) *slash = '\0';
   const std::size_t length = std::strlen(own.data());
-  for (const char* folder : kFolders) {
+  for (const char* folder : kLibraryFolders) {
     std::snprintf(own.data() + length, own.size() - length, "/%s/%s", folder, name);
     if (::access(own.data(), F_OK) == 0) break;
   }
@@ -72,10 +72,10 @@ int protection_of(const Segment& segment) {
 
 /// systemd's MemoryDenyWriteExecute forbids mprotect() to make pages executable, so they are mapped with their rights.
 bool map_segment(char* base, const Segment& segment, int file) {
-  const Word page = ::getauxval(AT_PAGESZ);
-  const Word before = segment.p_vaddr % page;
+  const MachineWord page = ::getauxval(AT_PAGESZ);
+  const MachineWord before = segment.p_vaddr % page;
   char* const begin = base + segment.p_vaddr - before;
-  const Word in_file = before + segment.p_filesz;
+  const MachineWord in_file = before + segment.p_filesz;
   const bool has_zeros = segment.p_memsz > segment.p_filesz;  // Only data has. The pages from `base` on are zero.
   if ((has_zeros && ::mprotect(begin, before + segment.p_memsz, protection_of(segment)) != 0) ||
       ::mmap(begin, in_file, protection_of(segment), MAP_PRIVATE | MAP_FIXED, file,
@@ -86,7 +86,7 @@ bool map_segment(char* base, const Segment& segment, int file) {
 }
 
 /// Maps the loader as the kernel would. Returns its entry point, or 0 with errno set.
-Word map_loader(int file) {
+MachineWord map_loader(int file) {
   ElfW(Ehdr) header{};
   std::array<Segment, 32> table{};
   errno = ENOEXEC;
@@ -95,17 +95,17 @@ Word map_loader(int file) {
       ::pread(file, table.data(), sizeof table, static_cast<off_t>(header.e_phoff)) != sizeof table)
     return 0;
   const std::span segments(table.data(), header.e_phnum);
-  Word size = 0;
+  MachineWord size = 0;
   for (const Segment& segment : segments)
-    if (segment.p_type == PT_LOAD) size = std::max<Word>(size, segment.p_vaddr + segment.p_memsz);
+    if (segment.p_type == PT_LOAD) size = std::max<MachineWord>(size, segment.p_vaddr + segment.p_memsz);
   void* const base = ::mmap(nullptr, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (base == MAP_FAILED) return 0;
   for (const Segment& segment : segments)
     if (segment.p_type == PT_LOAD && !map_segment(static_cast<char*>(base), segment, file)) return 0;
-  return reinterpret_cast<Word>(base) + header.e_entry;
+  return reinterpret_cast<MachineWord>(base) + header.e_entry;
 }
 
-[[noreturn]] void enter(Word entry, const Word* stack) {
+[[noreturn]] void jump_to_entry_point(MachineWord entry, const MachineWord* stack) {
 #if defined(__x86_64__)
   asm volatile("mov %1, %%rsp; jmp *%0" : : "r"(entry), "r"(stack) : "memory");
 #elif defined(__aarch64__)
@@ -121,37 +121,38 @@ Word map_loader(int file) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const Path loader = bundled("ld.so");
-  const Path program = bundled("waybill");
+  const Path loader = bundled_file_path("ld.so");
+  const Path program = bundled_file_path("waybill");
   const int file = ::open(loader.data(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) fail(loader.data(), kWhenMissing);
-  const Word entry = map_loader(file);
+  if (file < 0) fail(loader.data(), kMissingLoaderAdvice);
+  const MachineWord entry = map_loader(file);
   if (entry == 0) fail(loader.data(), "the file is damaged, or its file system is mounted with noexec");
   ::close(file);
 
-  const Path folder = bundled("");
+  const Path folder = bundled_file_path("");
   const char* const name = argc > 0 ? argv[0] : "waybill";
   const std::array options{loader.data(), "--library-path", library_path(folder), "--argv0", name, program.data()};
 
   // The kernel has left the arguments, the environment and the auxiliary vector one after the other on the stack.
-  const auto* const given = reinterpret_cast<const Word*>(argv + std::min(argc, 1));
-  const auto* given_end = reinterpret_cast<const Word*>(argv + argc + 1);
+  const auto* const given = reinterpret_cast<const MachineWord*>(argv + std::min(argc, 1));
+  const auto* given_end = reinterpret_cast<const MachineWord*>(argv + argc + 1);
   while (*given_end++ != 0) continue;
   // For a program with capabilities the C library has removed variables such as TMPDIR, which leaves a gap of zeros.
-  const Word* vector = given_end;
+  const MachineWord* vector = given_end;
   while (*vector == 0) ++vector;
-  const Word* end = vector;
+  const MachineWord* end = vector;
   while (*end != AT_NULL) end += 2;
   end += 2;
 
   constexpr unsigned kStackAlignmentBits = 128;
   const std::size_t words = 1 + options.size() + static_cast<std::size_t>(end - given);
-  auto* const stack = static_cast<Word*>(__builtin_alloca_with_align(words * sizeof(Word), kStackAlignmentBits));
-  stack[0] = options.size() + static_cast<Word>(std::max(argc, 1) - 1);
+  auto* const stack =
+      static_cast<MachineWord*>(__builtin_alloca_with_align(words * sizeof(MachineWord), kStackAlignmentBits));
+  stack[0] = options.size() + static_cast<MachineWord>(std::max(argc, 1) - 1);
   std::memcpy(stack + 1, options.data(), sizeof options);
-  Word* const copy_end = std::copy(vector, end, std::copy(given, given_end, stack + 1 + options.size()));
+  MachineWord* const copy_end = std::copy(vector, end, std::copy(given, given_end, stack + 1 + options.size()));
   // By its own entry point in the vector the loader knows that it runs as a command, and reads its options.
-  for (Word* pair = copy_end - (end - vector); pair != copy_end; pair += 2)
+  for (MachineWord* pair = copy_end - (end - vector); pair != copy_end; pair += 2)
     if (pair[0] == AT_ENTRY) pair[1] = entry;
-  enter(entry, stack);
+  jump_to_entry_point(entry, stack);
 }

@@ -14,7 +14,7 @@
 namespace waybill::cli::api {
 namespace {
 
-constexpr std::size_t kMostCodings = 2;  // each may cost the work of a whole body
+constexpr std::size_t kMaxContentCodings = 2;  // each may cost the work of a whole body
 
 std::optional<std::string> inflate_zlib_or_raw(std::string_view body, std::size_t most) {
   try {
@@ -40,7 +40,7 @@ std::vector<std::string> codings_of(const server::HttpRequest& request) {
   return codings;
 }
 
-server::HttpResponse unknown_coding() {
+server::HttpResponse unknown_coding_response() {
   auto refusal = server::error_response(415, "unknown_coding", "Content-Encoding is gzip or deflate, two at most");
   refusal.headers.emplace_back("Accept-Encoding", "gzip, deflate");
   return refusal;
@@ -52,11 +52,11 @@ server::HttpResponse too_long_unpacked() { return {413, "the body is too long wh
 
 std::variant<std::string, server::HttpResponse> decoded_body(const server::HttpRequest& request, std::size_t most) {
   const std::vector<std::string> codings = codings_of(request);
-  if (codings.size() > kMostCodings) return unknown_coding();
+  if (codings.size() > kMaxContentCodings) return unknown_coding_response();
   std::string body = request.body;
   for (auto coding = codings.rbegin(); coding != codings.rend(); ++coding) {
     const bool is_gzip = is_one_of_choices(*coding, "gzip|x-gzip");
-    if (!is_gzip && !is_one_of_choices(*coding, "deflate")) return unknown_coding();
+    if (!is_gzip && !is_one_of_choices(*coding, "deflate")) return unknown_coding_response();
     try {
       auto plain = is_gzip ? input::inflated(body, input::Wrapper::gzip, most) : inflate_zlib_or_raw(body, most);
       if (!plain) return too_long_unpacked();

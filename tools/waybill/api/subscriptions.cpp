@@ -17,15 +17,15 @@
 namespace waybill::cli::api {
 namespace {
 
-using Saved = SubscriptionManager::Saved;
+using SaveResult = SubscriptionManager::SaveResult;
 
 /// A missing body counts as an empty object.
 nlohmann::json subscription_body(const Call& call) {
-  constexpr int kDeepest = 32;  // Values are copied by recursion.
+  constexpr int kMaxBodyNestingDepth = 32;  // Values are copied by recursion.
   const std::string& text = call.request.body;
   if (text.size() > server::HttpServerOptions::kShortBody) throw ConfigError("the body has more than 64 KiB");
   const auto check_depth = [](int depth, nlohmann::json::parse_event_t /*event*/, const nlohmann::json& /*part*/) {
-    if (depth > kDeepest) throw ConfigError("the body is nested too deeply");
+    if (depth > kMaxBodyNestingDepth) throw ConfigError("the body is nested too deeply");
     return true;
   };
   nlohmann::json body = nlohmann::json::parse(text.empty() ? "{}" : text, check_depth, false);
@@ -38,7 +38,7 @@ Fields subscription_parameters(const Call& call, Names known) {
 }
 
 /// Removes the secret from the body, and returns it.
-SubscriptionManager::Secret take_secret(nlohmann::json& body) {
+SubscriptionManager::Secret extract_secret(nlohmann::json& body) {
   const nlohmann::json secret = body.value("secret", nlohmann::json{});
   body.erase("secret");
   if (secret.is_null()) return std::nullopt;
@@ -62,9 +62,9 @@ HttpResponse answer_or_refuse(const Context& context, const Call& call) {
     check_names(call.request.query, {});
     return kAnswer(context, call);
   } catch (const SubscriptionRefusal& refusal) {
-    using Why = SubscriptionRefusal::Why;
-    if (refusal.why() == Why::unknown) return error_response(404, "no_such_subscription", refusal.what());
-    return error_response(409, refusal.why() == Why::taken ? "name_taken" : "configured", refusal.what());
+    using Reason = SubscriptionRefusal::Reason;
+    if (refusal.why() == Reason::unknown) return error_response(404, "no_such_subscription", refusal.what());
+    return error_response(409, refusal.why() == Reason::name_taken ? "name_taken" : "configured", refusal.what());
   }
 }
 
@@ -123,7 +123,7 @@ HttpResponse show_subscription(const Context& context, const Call& call) {
 }
 
 /// Writes the subscription's name and `audited` to the audit log, and answers with the saved subscription.
-HttpResponse answer_saved(const Context& context, const Call& call, std::string_view operation, const Saved& saved,
+HttpResponse answer_saved(const Context& context, const Call& call, std::string_view operation, const SaveResult& saved,
                           const nlohmann::ordered_json& audited = nlohmann::ordered_json::object()) {
   nlohmann::ordered_json line{{"subscription", saved.subscription.name}};
   line.update(audited);
@@ -148,8 +148,9 @@ nlohmann::ordered_json audited_fields(const nlohmann::json& body, const Subscrip
 
 HttpResponse add_subscription(const Context& context, const Call& call) {
   nlohmann::json body = subscription_body(call);
-  const SubscriptionManager::Secret secret = take_secret(body);
-  const Saved saved = with_manager(context, [&](SubscriptionManager& manager) { return manager.add(body, secret); });
+  const SubscriptionManager::Secret secret = extract_secret(body);
+  const SaveResult saved =
+      with_manager(context, [&](SubscriptionManager& manager) { return manager.add(body, secret); });
   HttpResponse response =
       answer_saved(context, call, "subscriptions add", saved, audited_fields(body, secret, saved.subscription));
   response.status = 201;
@@ -158,8 +159,8 @@ HttpResponse add_subscription(const Context& context, const Call& call) {
 
 HttpResponse change_subscription(const Context& context, const Call& call) {
   nlohmann::json body = subscription_body(call);
-  const SubscriptionManager::Secret secret = take_secret(body);
-  const Saved saved = with_manager(
+  const SubscriptionManager::Secret secret = extract_secret(body);
+  const SaveResult saved = with_manager(
       context, [&](SubscriptionManager& manager) { return manager.change(call.arguments.front(), body, secret); });
   return answer_saved(context, call, "subscriptions change", saved, audited_fields(body, secret, saved.subscription));
 }
@@ -172,7 +173,7 @@ HttpResponse remove_subscription(const Context& context, const Call& call) {
 
 HttpResponse pause_subscription(const Context& context, const Call& call) {
   const std::string reason = read_text(subscription_parameters(call, {"reason"}), "reason").value_or("");
-  const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
+  const SaveResult saved = with_manager(context, [&](SubscriptionManager& manager) {
     return manager.apply(call.arguments.front(), {.by = call.caller.name, .reason = reason});
   });
   return answer_saved(context, call, "subscriptions pause", saved, {{"reason", reason}});
@@ -180,7 +181,7 @@ HttpResponse pause_subscription(const Context& context, const Call& call) {
 
 HttpResponse resume_subscription(const Context& context, const Call& call) {
   (void)subscription_parameters(call, {});
-  const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
+  const SaveResult saved = with_manager(context, [&](SubscriptionManager& manager) {
     return manager.apply(call.arguments.front(), {.kind = DestinationCommand::Kind::resume, .by = call.caller.name});
   });
   return answer_saved(context, call, "subscriptions resume", saved);
@@ -189,7 +190,7 @@ HttpResponse resume_subscription(const Context& context, const Call& call) {
 HttpResponse rotate_subscription(const Context& context, const Call& call) {
   const Fields body = subscription_parameters(call, {"overlap", "secret"});
   const Duration overlap = parse_secret_overlap(read_text(body, "overlap"));
-  const Saved saved = with_manager(context, [&](SubscriptionManager& manager) {
+  const SaveResult saved = with_manager(context, [&](SubscriptionManager& manager) {
     return manager.rotate(call.arguments.front(), overlap, read_text(body, "secret"));
   });
   return answer_saved(context, call, "subscriptions rotate", saved, {{"overlap", format_duration(overlap)}});
@@ -199,11 +200,11 @@ HttpResponse test_subscription(const Context& context, const Call& call) {
   const nlohmann::json body = subscription_body(call);
   for (const auto& member : body.items()) check_names({{member.key(), "any value"}}, {"payload"});
   const Subscription subscription = subscription_of_call(context, call);
-  const std::string payload = body.contains("payload") ? body["payload"].dump() : kSamplePayload;
+  const std::string payload = body.contains("payload") ? body["payload"].dump() : kTestEventPayload;
   const nlohmann::ordered_json result =
-      sample_json(send_sample(subscription, payload, context.transports, context.destinations));
+      test_delivery_json(send_test_event(subscription, payload, context.transports, context.destinations));
   const nlohmann::ordered_json audited{
-      {"subscription", subscription.name}, {"to", shown_destination(subscription)}, {"outcome", result["outcome"]}};
+      {"subscription", subscription.name}, {"to", redacted_destination(subscription)}, {"outcome", result["outcome"]}};
   context.audit.tell({call.caller.name, "subscriptions test", json_text(audited), 0});
   return object_response(result);
 }
@@ -226,7 +227,7 @@ HttpResponse replay_to_subscription(const Context& context, const Call& call) {
 }
 
 /// A destination that hangs, or a long replay, holds up only requests of its own kind.
-server::Load worker_load_of_sample(const HttpRequest& /*request*/) { return {"samples", std::size_t{1} << 20U}; }
+server::Load worker_load_of_test_delivery(const HttpRequest& /*request*/) { return {"samples", std::size_t{1} << 20U}; }
 server::Load worker_load_of_replay(const HttpRequest& /*request*/) { return {"replays", std::size_t{4} << 20U}; }
 
 constexpr auto kSubscriptionEndpoints = std::to_array<Endpoint>({
@@ -236,7 +237,7 @@ constexpr auto kSubscriptionEndpoints = std::to_array<Endpoint>({
     {"POST", "/api/v1/subscriptions/{name}/resume", Role::manage, answer_or_refuse<resume_subscription>},
     {"POST", "/api/v1/subscriptions/{name}/rotate", Role::manage, answer_or_refuse<rotate_subscription>},
     {"POST", "/api/v1/subscriptions/{name}/test", Role::manage, answer_or_refuse<test_subscription>, nullptr,
-     worker_load_of_sample},
+     worker_load_of_test_delivery},
     {"POST", "/api/v1/subscriptions/{name}/replay", Role::manage, answer_or_refuse<replay_to_subscription>, nullptr,
      worker_load_of_replay},
     {"GET", "/api/v1/subscriptions/{name}", Role::read, answer_or_refuse<show_subscription>},

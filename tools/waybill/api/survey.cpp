@@ -12,11 +12,11 @@
 namespace waybill::cli::api {
 namespace {
 
-constexpr std::size_t kSuggestedFrom = 10'000;  // Suggestions come from this many of the newest events.
-constexpr std::size_t kMostTallied = 1000;      // Further values of a field are not counted.
-constexpr std::size_t kMostSuggested = 200;
+constexpr std::size_t kEventsScannedForSuggestions = 10'000;  // Suggestions come from this many of the newest events.
+constexpr std::size_t kMaxDistinctValues = 1000;              // Further values of a field are not counted.
+constexpr std::size_t kMaxSuggestions = 200;
 
-HttpResponse answer_groups(const Context& context, const Call& call) {
+HttpResponse answer_failure_groups(const Context& context, const Call& call) {
   const Fields& query = call.request.query;
   check_names(query, {"by", "limit"}, true);
   const GroupBy by = GroupBy::parse(read_text(query, "by").value_or("reason,type,destination"));
@@ -35,17 +35,17 @@ class ValueTally {
   void add(std::string_view value) {
     if (const auto known = counts_.find(value); known != counts_.end())
       ++known->second;
-    else if (!value.empty() && counts_.size() < kMostTallied)
+    else if (!value.empty() && counts_.size() < kMaxDistinctValues)
       counts_.emplace(value, 1);
   }
 
-  [[nodiscard]] std::vector<std::string> commonest() const {
+  [[nodiscard]] std::vector<std::string> most_frequent_values() const {
     std::vector<std::string> values;
     values.reserve(counts_.size());
     for (const auto& one : counts_) values.push_back(one.first);
     std::stable_sort(values.begin(), values.end(),
                      [&](const std::string& a, const std::string& b) { return counts_.at(a) > counts_.at(b); });
-    values.resize(std::min(values.size(), kMostSuggested));
+    values.resize(std::min(values.size(), kMaxSuggestions));
     return values;
   }
 
@@ -71,19 +71,19 @@ HttpResponse answer_suggestions(const Context& context, const Call& call) {
     return true;
   };
   context.stores.use([&](IEventRepository& store) {
-    return scan_search(store, search, {kSuggestedFrom, true, {}, false}, count), true;
+    return scan_search(store, search, {kEventsScannedForSuggestions, true, {}, false}, count), true;
   });
-  return object_response({{"event_type", types.commonest()},
-                          {"topic", topics.commonest()},
-                          {"publish_channel", channels.commonest()},
-                          {"aggregate", aggregates.commonest()},
-                          {"reason", reasons.commonest()}});
+  return object_response({{"event_type", types.most_frequent_values()},
+                          {"topic", topics.most_frequent_values()},
+                          {"publish_channel", channels.most_frequent_values()},
+                          {"aggregate", aggregates.most_frequent_values()},
+                          {"reason", reasons.most_frequent_values()}});
 }
 
 server::Load worker_load_of_survey(const HttpRequest& /*request*/) { return {"surveys", std::size_t{4} << 20U}; }
 
 constexpr auto kSurveyEndpoints = std::to_array<Endpoint>({
-    {"GET", "/api/v1/groups", Role::read, answer_groups, nullptr, worker_load_of_survey},
+    {"GET", "/api/v1/groups", Role::read, answer_failure_groups, nullptr, worker_load_of_survey},
     {"GET", "/api/v1/suggestions", Role::read, answer_suggestions, nullptr, worker_load_of_survey},
 });
 

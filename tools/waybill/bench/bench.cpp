@@ -23,24 +23,24 @@
 namespace waybill::bench {
 namespace {
 
-struct Measure {
-  MeasureInfo info;
+struct Benchmark {
+  BenchmarkInfo info;
   void (*run)(Context&);
   /// The schemes of the stores that it runs on, as a message names them. Empty means every store.
   std::string_view schemes{};
   bool only_when_named{false};
 };
 
-constexpr std::string_view kSqlite = "sqlite:";
-constexpr std::string_view kServers = "mysql: or postgres:";
+constexpr std::string_view kSqliteScheme = "sqlite:";
+constexpr std::string_view kServerSchemes = "mysql: or postgres:";
 
-constexpr Measure kMeasures[] = {
+constexpr Benchmark kBenchmarks[] = {
     {{"append-1", "append one event a transaction"}, measure_append_1},
     {{"append-100", "append 100 events a transaction"}, measure_append_100},
     {{"claim-settle", "deliver a waiting backlog, 100 at a time"}, measure_claim_settle},
     {{"cycle-100", "append, claim and acknowledge, 100 at a time"}, measure_cycle_100},
     {{"cycle-1000", "append, claim and acknowledge, 1000 at a time"}, measure_cycle_1000},
-    {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes},
+    {{"bytes", "bytes written per event (runs append-1 and cycle-100)"}, measure_bytes_written},
     {{"group-commit", "8 threads whose appends share transactions"}, measure_group_commit},
     {{"drain", "a relay with and without --write-once, and the server's CPU for each event"},
      measure_drain,
@@ -55,36 +55,43 @@ constexpr Measure kMeasures[] = {
      measure_wakeup,
      "sqlite: or postgres:"},
 #ifdef WAYBILL_WITH_SQLITE
-    {{"contention", "the longest claim while another process writes nonstop"}, measure_contention, kSqlite},
-    {{"ordered", "ordered claim with 10,000 blocked aggregates in front"}, measure_ordered, kSqlite},
-    {{"history", "cycle-100 in a table with 1,000,000 finished rows"}, measure_history, kSqlite},
-    {{"claim", "one claim in a table of 2,200,000 rows"}, measure_claim, kSqlite},
-    {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, kSqlite},
-    {{"retention", "30 days of 100,000 events with maintenance; only when named"}, measure_retention, kSqlite, true},
+    {{"contention", "the longest claim while another process writes nonstop"}, measure_contention, kSqliteScheme},
+    {{"ordered", "ordered claim with 10,000 blocked aggregates in front"}, measure_ordered_claim, kSqliteScheme},
+    {{"history", "cycle-100 in a table with 1,000,000 finished rows"}, measure_cycle_with_history, kSqliteScheme},
+    {{"claim", "one claim in a table of 2,200,000 rows"}, measure_claim, kSqliteScheme},
+    {{"relay", "waybill relay --drain of 1,000,000 events, and its memory"}, measure_relay, kSqliteScheme},
+    {{"retention", "30 days of 100,000 events with maintenance; only when named"},
+     measure_retention,
+     kSqliteScheme,
+     true},
     {{"steady", "write, deliver, count and purge at once, behind 1,000,000 rows; only when named"},
-     measure_steady,
+     measure_steady_state,
      "sqlite:, mysql: or postgres:",
      true},
-    {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_wear, kSqlite},
+    {{"wear", "bytes and syncs in an event's whole life, with profile=device"}, measure_disk_wear, kSqliteScheme},
 #endif
 #ifdef WAYBILL_WITH_SERVE
-    {{"ingest", "waybill serve with 32 connections versus 32 threads that append directly"}, measure_ingest, kSqlite},
+    {{"ingest", "waybill serve with 32 connections versus 32 threads that append directly"},
+     measure_ingest,
+     kSqliteScheme},
     {{"trouble", "the delay of good events while a webhook is slow, hangs or fails; only when named"},
-     measure_trouble,
+     measure_faulty_webhook_delay,
      "sqlite:, mysql: or postgres:",
      true},
     {{"views", "monitoring with 4,000,000 pending events versus 4,000; only when named"},
-     measure_views,
+     measure_monitoring_cost,
      "sqlite:, mysql: or postgres:",
      true},
 #endif
 #if defined(WAYBILL_WITH_SQLITE) && defined(WAYBILL_WITH_ZMQ)
-    {{"zmq", "a relay to zmq+pub with 1 and 4 subscribers, and a replay of 100,000 events"}, measure_zmq, kSqlite},
-    {{"zmq-latency", "from a commit in another process to a subscriber"}, measure_zmq_latency, kSqlite},
+    {{"zmq", "a relay to zmq+pub with 1 and 4 subscribers, and a replay of 100,000 events"},
+     measure_zmq,
+     kSqliteScheme},
+    {{"zmq-latency", "from a commit in another process to a subscriber"}, measure_zmq_latency, kSqliteScheme},
 #endif
 #if defined(WAYBILL_WITH_MYSQL) || defined(WAYBILL_WITH_POSTGRES)
-    {{"two-relays", "two relays on one table versus one"}, measure_server_relays, kServers},
-    {{"partitions", "four relays with --partitions versus one relay"}, measure_server_partitions, kServers},
+    {{"two-relays", "two relays on one table versus one"}, measure_server_relays, kServerSchemes},
+    {{"partitions", "four relays with --partitions versus one relay"}, measure_server_partitions, kServerSchemes},
     {{"mysql-claim", "one claim in a table of 1,100,000 rows, without and with an old snapshot open"},
      measure_server_claim,
      "mysql:"},
@@ -93,41 +100,43 @@ constexpr Measure kMeasures[] = {
     {{"postgres-ordered", "as mysql-ordered, on PostgreSQL"}, measure_server_ordered, "postgres:"},
     {{"deadlocks", "10 minutes of 4 producers, 3 relays and an archiver; only when named"},
      measure_server_deadlocks,
-     kServers,
+     kServerSchemes,
      true},
     {{"partition-deadlocks", "the same with 4 relays that have partitions; only when named"},
      measure_server_partition_deadlocks,
-     kServers,
+     kServerSchemes,
      true},
 #ifdef WAYBILL_WITH_HTTP
     {{"customers", "3,000 customers' webhooks versus 30, and with a fifth in trouble; only when named"},
-     measure_customers,
-     kServers,
+     measure_customer_webhooks,
+     kServerSchemes,
      true},
 #endif
 #endif
 #ifdef WAYBILL_WITH_SQLITE
     // The brokers must come last: the threads of their libraries stay, and other measures fork.
-    {{"wire", "bytes on the wire for a sensor's readings, over HTTP and to each --broker"}, measure_wire, kSqlite},
+    {{"wire", "bytes on the wire for a sensor's readings, over HTTP and to each --broker"},
+     measure_bytes_on_wire,
+     kSqliteScheme},
     {{"brokers", "a relay to each --broker versus its bare client library; only with that flag"},
      measure_brokers,
-     kSqlite,
+     kSqliteScheme,
      true},
 #endif
 };
 
-constexpr auto kInfos = [] {
-  std::array<MeasureInfo, std::size(kMeasures)> infos{};
-  for (std::size_t i = 0; i < infos.size(); ++i) infos[i] = kMeasures[i].info;
+constexpr auto kBenchmarkInfos = [] {
+  std::array<BenchmarkInfo, std::size(kBenchmarks)> infos{};
+  for (std::size_t i = 0; i < infos.size(); ++i) infos[i] = kBenchmarks[i].info;
   return infos;
 }();
 
-const Measure& measure_named(const std::string& name) {
-  for (const Measure& measure : kMeasures)
+const Benchmark& benchmark_named(const std::string& name) {
+  for (const Benchmark& measure : kBenchmarks)
     if (measure.info.name == name) return measure;
   std::vector<std::string> names;
   std::string list;
-  for (const Measure& measure : kMeasures) {
+  for (const Benchmark& measure : kBenchmarks) {
     names.emplace_back(measure.info.name);
     list += (list.empty() ? "" : ", ") + names.back();
   }
@@ -136,19 +145,20 @@ const Measure& measure_named(const std::string& name) {
                     " The measures are " + list);
 }
 
-bool supports_store(const Measure& measure, const OurStore& store) {
+bool supports_store(const Benchmark& measure, const BenchStoreFactory& store) {
   const std::string scheme = store.server() != nullptr ? store.server()->scheme() : store.url().scheme;
   return measure.schemes.empty() || measure.schemes.find(scheme + ":") != std::string_view::npos;
 }
 
-std::vector<const Measure*> chosen_measures(const BenchOptions& options, const OurStore& store) {
-  std::vector<const Measure*> list;
-  for (const std::string& name : options.only)
-    if (const Measure& measure = measure_named(name); !supports_store(measure, store))
+std::vector<const Benchmark*> selected_benchmark_list(const BenchOptions& options, const BenchStoreFactory& store) {
+  std::vector<const Benchmark*> list;
+  for (const std::string& name : options.selected_benchmarks)
+    if (const Benchmark& measure = benchmark_named(name); !supports_store(measure, store))
       throw ConfigError("measure '" + name + "' needs a " + std::string(measure.schemes) + " store");
-  for (const Measure& measure : kMeasures) {
-    const bool named = std::find(options.only.begin(), options.only.end(), measure.info.name) != options.only.end();
-    if (options.only.empty() ? !measure.only_when_named && supports_store(measure, store) : named)
+  for (const Benchmark& measure : kBenchmarks) {
+    const bool named = std::find(options.selected_benchmarks.begin(), options.selected_benchmarks.end(),
+                                 measure.info.name) != options.selected_benchmarks.end();
+    if (options.selected_benchmarks.empty() ? !measure.only_when_named && supports_store(measure, store) : named)
       list.push_back(&measure);
   }
   return list;
@@ -169,8 +179,8 @@ std::string cpu_model() {
   return "unknown";
 }
 
-void describe(Context& context) {
-  std::vector<Condition>& list = context.report.conditions;
+void record_run_conditions(Context& context) {
+  std::vector<RunCondition>& list = context.report.conditions;
   list.push_back({"store", context.store.url().redacted()});
   list.push_back({"machine", std::to_string(std::thread::hardware_concurrency()) + " CPUs (" + cpu_model() +
                                  "), load " + first_words_of_file("/proc/loadavg", 3)});
@@ -183,10 +193,10 @@ void describe(Context& context) {
                                                                 context.workspace.sync_milliseconds())});
   }
 #endif
-  if (const Server* server = context.store.server())
-    for (Condition& condition : server->conditions()) list.push_back(std::move(condition));
+  if (const DatabaseServer* server = context.store.server())
+    for (RunCondition& condition : server->conditions()) list.push_back(std::move(condition));
   list.push_back({"payload", std::to_string(kPayloadBytes) + " bytes of JSON, event numbers in time order, " +
-                                 std::to_string(kAggregates) + " aggregates evenly"});
+                                 std::to_string(kAggregateCount) + " aggregates evenly"});
   list.push_back({"rounds", std::to_string(context.rounds) + (context.options.quick ? ", quick: smaller counts" : "") +
                                 ", the sides in turns; medians"});
 #ifndef NDEBUG
@@ -203,18 +213,18 @@ bool is_full_sync([[maybe_unused]] const Url& url) {
 
 }  // namespace
 
-Sizes Sizes::quick() {
-  Sizes sizes;
-  sizes.chunks = 4;
-  sizes.append_1 = 50;
-  sizes.batch_100 = 1000;
-  sizes.batch_1000 = 2000;
+WorkloadSizes WorkloadSizes::quick() {
+  WorkloadSizes sizes;
+  sizes.turns_per_round = 4;
+  sizes.append_1_events = 50;
+  sizes.batch_100_events = 1000;
+  sizes.batch_1000_events = 2000;
   sizes.finished = sizes.pending = 50'000;
   sizes.dead = sizes.future = 5'000;
   sizes.blocked = 1000;
   sizes.followers = 20;
-  sizes.healthy = 5000;
-  sizes.wakeups = 200;
+  sizes.unblocked_events = 5000;
+  sizes.latency_samples = 200;
   sizes.idle_seconds = 1;
   sizes.contention_seconds = 1;
   sizes.group = 400;
@@ -231,28 +241,28 @@ std::string Context::program() const {
 }
 
 std::filesystem::path Context::new_store(const std::string& stem) {
-  std::filesystem::path file = workspace.fresh(stem);
+  std::filesystem::path file = workspace.unique_path(stem);
   store.create(file);
   return file;
 }
 
-std::span<const MeasureInfo> measures() noexcept { return kInfos; }
+std::span<const BenchmarkInfo> measures() noexcept { return kBenchmarkInfos; }
 
 int run(const BenchOptions& options, std::ostream& out) {
-  const OurStore store(Url::parse(options.store));
-  const std::vector<const Measure*> list = chosen_measures(options, store);
+  const BenchStoreFactory store(Url::parse(options.store));
+  const std::vector<const Benchmark*> list = selected_benchmark_list(options, store);
   if (options.rounds > 99) throw ConfigError("--rounds takes 1 to 99");
   const bool full_sync = is_full_sync(store.url());
   const InterruptGuard guard;
   Workspace workspace(store.is_sqlite() ? std::filesystem::path(store.url().path)
                                         : std::filesystem::temp_directory_path());
   Report report;
-  Context context{options, store, workspace, report, options.quick ? Sizes::quick() : Sizes{}};
+  Context context{options, store, workspace, report, options.quick ? WorkloadSizes::quick() : WorkloadSizes{}};
   context.rounds = options.rounds != 0 ? options.rounds : options.quick ? 3 : 7;
   context.full_sync = full_sync;
   try {
-    describe(context);
-    for (const Measure* measure : list) {
+    record_run_conditions(context);
+    for (const Benchmark* measure : list) {
       check_interrupt();
       measure->run(context);
     }

@@ -15,84 +15,84 @@ namespace waybill::bench {
 namespace {
 
 /// One side of one round: its connection and the resources that it has used so far.
-class ComparedSide {
+class TimedLoop {
  public:
-  using Open = std::function<std::shared_ptr<Loop>()>;
-  explicit ComparedSide(Open open) : open_(std::move(open)) {}
+  using OpenLoop = std::function<std::shared_ptr<OutboxLoop>()>;
+  explicit TimedLoop(OpenLoop open) : open_loop_(std::move(open)) {}
 
-  void prepare(const std::function<void(Loop&)>& work) {
+  void prepare(const std::function<void(OutboxLoop&)>& work) {
     if (!work) return;
-    const std::shared_ptr<Loop> loop = open_();
+    const std::shared_ptr<OutboxLoop> loop = open_loop_();
     work(*loop);
     loop->finish();
   }
-  void open() { loop_ = open_(); }
+  void open() { loop_ = open_loop_(); }
 
   void turn(const Comparison& comparison, std::span<const NewEvent> events) {
-    timed([&] { comparison.turn(*loop_, events); });
-    effort_.events += events.size();
+    run_and_measure([&] { comparison.turn(*loop_, events); });
+    usage_.events += events.size();
   }
 
-  Effort close() {
-    timed([&] {
+  ResourceUsage close() {
+    run_and_measure([&] {
       loop_->finish();
       loop_.reset();
     });
-    return effort_;
+    return usage_;
   }
 
  private:
-  void timed(const std::function<void()>& work) {
+  void run_and_measure(const std::function<void()>& work) {
     const IoCounters io = io_counters();
     const double cpu = cpu_seconds();
     const auto start = std::chrono::steady_clock::now();
     work();
-    effort_.seconds += seconds_since(start);
-    effort_.cpu_seconds += cpu_seconds() - cpu;
+    usage_.seconds += seconds_since(start);
+    usage_.cpu_seconds += cpu_seconds() - cpu;
     const IoCounters after = io_counters();
-    effort_.wchar += after.wchar - io.wchar;
-    effort_.write_bytes += after.write_bytes - io.write_bytes;
+    usage_.wchar += after.wchar - io.wchar;
+    usage_.write_bytes += after.write_bytes - io.write_bytes;
   }
 
-  Open open_;
-  std::shared_ptr<Loop> loop_;
-  Effort effort_;
+  OpenLoop open_loop_;
+  std::shared_ptr<OutboxLoop> loop_;
+  ResourceUsage usage_;
 };
 
 /// Keeps a memory store alive between the connection that prepares and the one that is timed.
-ComparedSide::Open waybill_loop_opener(const Context& context, const std::filesystem::path& file) {
+TimedLoop::OpenLoop waybill_loop_opener(const Context& context, const std::filesystem::path& file) {
   if (context.store.is_sqlite() || context.store.server() != nullptr)
-    return [&context, file] { return std::make_unique<OurLoop>(context.store.open(file)); };
-  return [kept = std::make_shared<OurLoop>(context.store.open(file))] { return kept; };
+    return [&context, file] { return std::make_unique<WaybillLoop>(context.store.open(file)); };
+  return [kept = std::make_shared<WaybillLoop>(context.store.open(file))] { return kept; };
 }
 
-std::optional<ComparedSide> naive_side(const Context& context, const std::filesystem::path& file) {
+std::optional<TimedLoop> naive_side(const Context& context, const std::filesystem::path& file) {
 #ifdef WAYBILL_WITH_SQLITE
   if (context.store.is_sqlite())
-    return ComparedSide([file, full = context.full_sync] {
+    return TimedLoop([file, full = context.full_sync] {
       return std::make_unique<NaiveLoop>(file, NaiveOptions{full, false});
     });
 #endif
-  if (const Server* server = context.store.server())
-    return ComparedSide([server, file] { return server->open_baseline(file); });
+  if (const DatabaseServer* server = context.store.server())
+    return TimedLoop([server, file] { return server->open_baseline(file); });
   return std::nullopt;
 }
 
-History fresh_files(Context& context) {
-  History files{context.new_store("ours"), context.workspace.fresh("naive")};
+ComparedStoreFiles create_empty_stores(Context& context) {
+  ComparedStoreFiles files{context.new_store("ours"), context.workspace.unique_path("naive")};
 #ifdef WAYBILL_WITH_SQLITE
   if (context.store.is_sqlite()) NaiveLoop::create(files.naive);
 #endif
-  if (Server* server = context.store.server()) {
+  if (DatabaseServer* server = context.store.server()) {
     server->create(files.naive);
     server->create_baseline(files.naive);
   }
   return files;
 }
 
-void take_turns(Context& context, const Comparison& comparison, unsigned round, ComparedSide& ours,
-                std::optional<ComparedSide>& naive) {
-  for (std::size_t turn = 0; turn < context.sizes.chunks; ++turn) {
+void run_alternating_turns(Context& context, const Comparison& comparison, unsigned round, TimedLoop& ours,
+                           std::optional<TimedLoop>& naive) {
+  for (std::size_t turn = 0; turn < context.sizes.turns_per_round; ++turn) {
     check_interrupt();
     const std::vector<NewEvent> events = context.samples.many(comparison.events_per_turn);
     const bool ours_first = (turn + round) % 2 == 0;
@@ -102,10 +102,10 @@ void take_turns(Context& context, const Comparison& comparison, unsigned round, 
   }
 }
 
-std::vector<double> values_per_round(const std::vector<Round>& rounds, bool ours,
-                                     const std::function<double(const Effort&)>& get) {
+std::vector<double> values_per_round(const std::vector<RoundResult>& rounds, bool ours,
+                                     const std::function<double(const ResourceUsage&)>& get) {
   std::vector<double> list;
-  for (const Round& round : rounds) {
+  for (const RoundResult& round : rounds) {
     if (ours) list.push_back(get(round.ours));
     if (!ours && round.naive) list.push_back(get(*round.naive));
   }
@@ -126,20 +126,20 @@ std::string cost_note(const Measurement& line) {
 
 }  // namespace
 
-std::vector<Round> run_rounds(Context& context, const Comparison& comparison) {
-  std::vector<Round> rounds;
+std::vector<RoundResult> run_rounds(Context& context, const Comparison& comparison) {
+  std::vector<RoundResult> rounds;
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress(comparison.title + ": round " + std::to_string(round + 1) + " of " +
                      std::to_string(context.rounds));
-    const History files = comparison.files ? *comparison.files : fresh_files(context);
-    ComparedSide ours(waybill_loop_opener(context, files.ours));
-    std::optional<ComparedSide> naive = naive_side(context, files.naive);
+    const ComparedStoreFiles files = comparison.files ? *comparison.files : create_empty_stores(context);
+    TimedLoop ours(waybill_loop_opener(context, files.ours));
+    std::optional<TimedLoop> naive = naive_side(context, files.naive);
     ours.prepare(comparison.prepare);
     if (naive) naive->prepare(comparison.prepare);
     ours.open();
     if (naive) naive->open();
-    take_turns(context, comparison, round, ours, naive);
-    Round result;
+    run_alternating_turns(context, comparison, round, ours, naive);
+    RoundResult result;
     result.ours = ours.close();
     if (naive) result.naive = naive->close();
     rounds.push_back(result);
@@ -150,19 +150,20 @@ std::vector<Round> run_rounds(Context& context, const Comparison& comparison) {
   return rounds;
 }
 
-Measurement measurement_of_rounds(const Comparison& comparison, const std::vector<Round>& rounds) {
-  const std::vector<double> ours = values_per_round(rounds, true, &Effort::rate);
-  const std::vector<double> naive = values_per_round(rounds, false, &Effort::rate);
+Measurement measurement_of_rounds(const Comparison& comparison, const std::vector<RoundResult>& rounds) {
+  const std::vector<double> ours = values_per_round(rounds, true, &ResourceUsage::rate);
+  const std::vector<double> naive = values_per_round(rounds, false, &ResourceUsage::rate);
   Measurement line = naive.empty() ? Measurement{comparison.name, comparison.title, "events/s", median(ours)}
                                    : compare_rates(comparison.name, comparison.title, ours, naive, "naive");
-  const auto add = [&](const std::string& name, const std::function<double(const Effort&)>& get) {
+  const auto add = [&](const std::string& name, const std::function<double(const ResourceUsage&)>& get) {
     line.details.emplace_back("ours_" + name, median(values_per_round(rounds, true, get)));
     if (line.other) line.details.emplace_back("naive_" + name, median(values_per_round(rounds, false, get)));
   };
-  add("cpu_us_per_event", [](const Effort& effort) { return effort.per_event(effort.cpu_seconds * 1e6); });
-  add("wchar_per_event", [](const Effort& effort) { return effort.per_event(static_cast<double>(effort.wchar)); });
+  add("cpu_us_per_event", [](const ResourceUsage& effort) { return effort.per_event(effort.cpu_seconds * 1e6); });
+  add("wchar_per_event",
+      [](const ResourceUsage& effort) { return effort.per_event(static_cast<double>(effort.wchar)); });
   add("write_bytes_per_event",
-      [](const Effort& effort) { return effort.per_event(static_cast<double>(effort.write_bytes)); });
+      [](const ResourceUsage& effort) { return effort.per_event(static_cast<double>(effort.write_bytes)); });
   line.note = cost_note(line);
   return line;
 }

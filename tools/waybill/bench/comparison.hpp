@@ -17,17 +17,17 @@ struct Comparison {
   std::string name;
   std::string title;
   std::size_t events_per_turn{2000};
-  std::function<void(Loop&, std::span<const NewEvent>)> turn{};
+  std::function<void(OutboxLoop&, std::span<const NewEvent>)> turn{};
   /// Fills the store before the timing starts, on a connection of its own. It may be empty.
-  std::function<void(Loop&)> prepare{};
+  std::function<void(OutboxLoop&)> prepare{};
   /// If set, all rounds work on these files and keep them. Otherwise each round gets new files.
-  std::optional<History> files{};
+  std::optional<ComparedStoreFiles> files{};
 };
 
 /// Runs all rounds. A side's time includes its last settlement and the checkpoint at closing, so no work is left out.
-[[nodiscard]] std::vector<Round> run_rounds(Context& context, const Comparison& comparison);
+[[nodiscard]] std::vector<RoundResult> run_rounds(Context& context, const Comparison& comparison);
 
 /// Returns the report's line: the median rates, the ratio of each round, and a note with CPU time and bytes.
-[[nodiscard]] Measurement measurement_of_rounds(const Comparison& comparison, const std::vector<Round>& rounds);
+[[nodiscard]] Measurement measurement_of_rounds(const Comparison& comparison, const std::vector<RoundResult>& rounds);
 
 }  // namespace waybill::bench

@@ -20,11 +20,11 @@ namespace waybill::bench {
 /// The numbers of events, rows and seconds that the benchmarks use. `finished` to `future` are the rows of each RowKind
 /// in a table with a long history. `blocked` counts the aggregates whose first event has failed, and `followers` the
 /// later events that wait behind it.
-struct Sizes {
-  std::size_t chunks{10};  ///< The turns that each side gets in a round.
-  std::size_t append_1{200};
-  std::size_t batch_100{2000};  ///< The events of one turn.
-  std::size_t batch_1000{4000};
+struct WorkloadSizes {
+  std::size_t turns_per_round{10};  ///< The turns that each side gets in a round.
+  std::size_t append_1_events{200};
+  std::size_t batch_100_events{2000};  ///< The events of one turn.
+  std::size_t batch_1000_events{4000};
   std::uint64_t finished{1'000'000};
   std::uint64_t pending{1'000'000};
   std::uint64_t dead{100'000};
@@ -32,18 +32,18 @@ struct Sizes {
   std::size_t claims{20};  ///< Per round.
   std::size_t blocked{10'000};
   std::size_t followers{50};  ///< Per blocked aggregate.
-  std::size_t healthy{50'000};
-  std::size_t wakeups{1000};
+  std::size_t unblocked_events{50'000};
+  std::size_t latency_samples{1000};
   int idle_seconds{4};
   int contention_seconds{3};
   std::size_t group{2000};  ///< The events of all producers together.
   std::uint64_t drain{1'000'000};
 
-  [[nodiscard]] static Sizes quick();
+  [[nodiscard]] static WorkloadSizes quick();
 };
 
 /// The resources that one side used in one round.
-struct Effort {
+struct ResourceUsage {
   std::size_t events{0};
   double seconds{0};
   double cpu_seconds{0};
@@ -54,31 +54,31 @@ struct Effort {
   [[nodiscard]] double per_event(double amount) const { return events > 0 ? amount / static_cast<double>(events) : 0; }
 };
 
-struct Round {
-  Effort ours;
-  std::optional<Effort> naive;
+struct RoundResult {
+  ResourceUsage ours;
+  std::optional<ResourceUsage> naive;
 };
 
 /// The stores of the two sides. Those that history_of() builds on first use have many finished rows, and optionally
 /// unfinished ones.
-struct History {
+struct ComparedStoreFiles {
   std::filesystem::path ours;
   std::filesystem::path naive;
-  bool with_unfinished{false};
+  bool has_unfinished_rows{false};
 };
 
 /// Thread-confined.
 struct Context {
   const BenchOptions& options;
-  OurStore store;
+  BenchStoreFactory store;
   Workspace& workspace;
   Report& report;
-  Sizes sizes;
+  WorkloadSizes sizes;
   unsigned rounds{7};
   bool full_sync{true};
-  Samples samples{};
-  std::map<std::string, std::vector<Round>> compared{};
-  std::optional<History> history{};
+  EventGenerator samples{};
+  std::map<std::string, std::vector<RoundResult>> rounds_by_comparison{};
+  std::optional<ComparedStoreFiles> history{};
 
   void progress(const std::string& text) const;
   /// Returns the path of the waybill command, for measures of the whole program.

@@ -38,11 +38,11 @@ int open_tcp(const std::string& host, const std::string& port, bool listens) {
   }
   if (found != nullptr) ::freeaddrinfo(found);
   if (socket < 0) throw std::runtime_error("can't open " + host + ":" + port);
-  send_without_delay(socket);
+  set_tcp_nodelay(socket);
   return socket;
 }
 
-void send_whole(int socket, std::string_view bytes) {
+void send_all(int socket, std::string_view bytes) {
   for (ssize_t sent = 0; sent >= 0 && !bytes.empty();)
     if (sent = ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL); sent > 0)
       bytes.remove_prefix(static_cast<std::size_t>(sent));
@@ -70,13 +70,13 @@ class SocketLoop {
   }
 
   /// Waits up to 10 ms.
-  void take_turn(const OnBytes& on_bytes, const std::function<void(int socket)>& on_connection = {}) {
-    const int count = ::epoll_wait(epoll_, ready_.data(), static_cast<int>(ready_.size()), 10);
+  void poll_once(const OnBytes& on_bytes, const std::function<void(int socket)>& on_connection = {}) {
+    const int count = ::epoll_wait(epoll_, ready_events_.data(), static_cast<int>(ready_events_.size()), 10);
     for (std::size_t at = 0; std::cmp_less(at, count); ++at) {
-      const int socket = ready_.at(at).data.fd;
+      const int socket = ready_events_.at(at).data.fd;
       if (socket == listener_) {
         const int accepted = ::accept(listener_, nullptr, nullptr);
-        send_without_delay(accepted);
+        set_tcp_nodelay(accepted);
         watch(accepted);
         if (on_connection) on_connection(accepted);
         continue;
@@ -90,7 +90,7 @@ class SocketLoop {
  private:
   int listener_;
   int epoll_{::epoll_create1(0)};
-  std::array<epoll_event, 256> ready_{};
+  std::array<epoll_event, 256> ready_events_{};
   std::array<char, 65536> buffer_{};
 };
 
@@ -102,17 +102,17 @@ std::string value_of_header(std::string_view head, std::string_view name) {
 
 /// What a client has sent to its database.
 struct ClientStream {
-  std::string unread{};
-  bool has_begun{false};  ///< PostgreSQL's first message has no type.
+  std::string unparsed_bytes{};
+  bool is_past_first_message{false};  ///< PostgreSQL's first message has no type.
 
-  /// Takes the whole messages from `unread`, and returns how many of them run a statement.
-  std::size_t take_statements(bool is_postgres) {
+  /// Takes the whole messages from `unparsed_bytes`, and returns how many of them run a statement.
+  std::size_t consume_and_count_statements(bool is_postgres) {
     constexpr std::size_t kHead = 5;
     std::size_t statements = 0;
-    std::string_view rest = unread;
+    std::string_view rest = unparsed_bytes;
     const auto byte = [&](std::size_t at) { return std::size_t{static_cast<unsigned char>(rest[at])}; };
-    for (; rest.size() >= kHead; has_begun = true) {
-      const std::size_t at = has_begun ? 1 : 0;
+    for (; rest.size() >= kHead; is_past_first_message = true) {
+      const std::size_t at = is_past_first_message ? 1 : 0;
       const std::size_t size = is_postgres
                                    ? at + (byte(at) << 24U | byte(at + 1) << 16U | byte(at + 2) << 8U | byte(at + 3))
                                    : 4 + (byte(0) | byte(1) << 8U | byte(2) << 16U);
@@ -122,14 +122,14 @@ struct ClientStream {
         ++statements;
       rest.remove_prefix(size);
     }
-    unread.erase(0, unread.size() - rest.size());
+    unparsed_bytes.erase(0, unparsed_bytes.size() - rest.size());
     return statements;
   }
 };
 
 }  // namespace
 
-void serve_webhooks(const std::string& port, Arrivals& arrivals) {
+void serve_webhooks(const std::string& port, WebhookArrivals& arrivals) {
   constexpr std::string_view kAnswer = "HTTP/1.1 204 No Content\r\n\r\n";
   constexpr std::string_view kEndOfHead = "\r\n\r\n";
   SocketLoop loop(port);
@@ -146,23 +146,24 @@ void serve_webhooks(const std::string& port, Arrivals& arrivals) {
     if (end == std::string::npos ||
         request.size() < end + kEndOfHead.size() + std::stoul(value_of_header(request, "Content-Length: ")))
       return;
-    const std::uint64_t number = number_of(value_of_header(request, "ce-id: ")) - kFirstSample;
-    if (std::int64_t none = 0; arrivals.times.at(number).compare_exchange_strong(none, monotonic_ns()))
+    const std::uint64_t number = sample_number_of(value_of_header(request, "ce-id: ")) - kFirstSampleNumber;
+    if (std::int64_t none = 0; arrivals.first_arrival_ns.at(number).compare_exchange_strong(none, monotonic_ns()))
       ++arrivals.events;
     if (request.starts_with("POST /slow/"))
-      slow.emplace_back(monotonic_ns() + std::chrono::nanoseconds{kSlowAnswer}.count(), socket);
+      slow.emplace_back(monotonic_ns() + std::chrono::nanoseconds{kSlowResponseDelay}.count(), socket);
     else if (!request.starts_with("POST /hang/"))
-      send_whole(socket, kAnswer);
+      send_all(socket, kAnswer);
     request.clear();
   };
   for (;;) {
-    loop.take_turn(on_bytes);
+    loop.poll_once(on_bytes);
     for (; !slow.empty() && slow.front().first <= monotonic_ns(); slow.pop_front())
-      send_whole(slow.front().second, kAnswer);
+      send_all(slow.front().second, kAnswer);
   }
 }
 
-void count_statements(const std::string& port, const DatabaseAddress& database, DatabaseUse& use) {
+void run_statement_counting_proxy(const std::string& port, const DatabaseAddress& database,
+                                  DatabaseUsageCounters& use) {
   SocketLoop loop(port);
   std::map<int, ClientStream> clients;
   std::map<int, int> peers;
@@ -172,24 +173,24 @@ void count_statements(const std::string& port, const DatabaseAddress& database, 
     loop.watch(server);
     peers[peers[client] = server] = client;
     clients[client] = {};
-    use.most_connections = std::max(use.most_connections.load(), clients.size());
+    use.peak_connections = std::max(use.peak_connections.load(), clients.size());
   };
   const auto on_bytes = [&](int socket, std::string_view bytes) {
     const auto peer = peers.find(socket);
     const auto client = clients.find(socket);
     if (client != clients.end()) {
-      client->second.unread += bytes;
-      use.statements += client->second.take_statements(database.is_postgres);
+      client->second.unparsed_bytes += bytes;
+      use.statements += client->second.consume_and_count_statements(database.is_postgres);
     }
     if (peer == peers.end()) return;
-    if (!bytes.empty()) return send_whole(peer->second, bytes);
+    if (!bytes.empty()) return send_all(peer->second, bytes);
     ::shutdown(peer->second, SHUT_RDWR);  // The loop then closes that one too.
     clients.erase(socket);
     clients.erase(peer->second);
     peers.erase(peer->second);
     peers.erase(peer);
   };
-  for (;;) loop.take_turn(on_bytes, on_connection);
+  for (;;) loop.poll_once(on_bytes, on_connection);
 }
 
 }  // namespace waybill::bench

@@ -11,21 +11,21 @@
 
 namespace waybill::bench {
 
-struct Arrivals {
-  static constexpr std::size_t kMostEvents = 100'000;
-  /// The monotonic_ns() of each event's first request, by its number from kFirstSample on.
-  std::array<std::atomic<std::int64_t>, kMostEvents> times{};
+struct WebhookArrivals {
+  static constexpr std::size_t kMaxTrackedEvents = 100'000;
+  /// The monotonic_ns() of each event's first request, by its number from kFirstSampleNumber on.
+  std::array<std::atomic<std::int64_t>, kMaxTrackedEvents> first_arrival_ns{};
   std::atomic<std::size_t> events{0};
 };
 
-inline constexpr std::chrono::seconds kSlowAnswer{2};
+inline constexpr std::chrono::seconds kSlowResponseDelay{2};
 
-/// Serves webhooks for ever. It answers `/slow/` after kSlowAnswer, `/hang/` never, and all other paths at once.
-[[noreturn]] void serve_webhooks(const std::string& port, Arrivals& arrivals);
+/// Serves webhooks for ever. It answers `/slow/` after kSlowResponseDelay, `/hang/` never, and all other paths at once.
+[[noreturn]] void serve_webhooks(const std::string& port, WebhookArrivals& arrivals);
 
-struct DatabaseUse {
+struct DatabaseUsageCounters {
   std::atomic<std::uint64_t> statements{0};  ///< BEGIN and COMMIT count too.
-  std::atomic<std::size_t> most_connections{0};
+  std::atomic<std::size_t> peak_connections{0};
 };
 
 struct DatabaseAddress {
@@ -35,6 +35,7 @@ struct DatabaseAddress {
 };
 
 /// Passes connections on to the database for ever, and counts their statements. They must not be encrypted.
-[[noreturn]] void count_statements(const std::string& port, const DatabaseAddress& database, DatabaseUse& use);
+[[noreturn]] void run_statement_counting_proxy(const std::string& port, const DatabaseAddress& database,
+                                               DatabaseUsageCounters& use);
 
 }  // namespace waybill::bench

@@ -19,10 +19,10 @@ Route route_to(std::unique_ptr<ITransport> transport) {
   return route;
 }
 
-RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& file,
-                          std::unique_ptr<ITransport> transport, RunnerOptions options) {
+RunSummary run_relay_until_drained(const BenchStoreFactory& store, const std::filesystem::path& file,
+                                   std::unique_ptr<ITransport> transport, RunnerOptions options) {
   options.drain = true;
-  if (options.relay.claim.owner.empty()) options.relay.claim = claim_request(kRelayBatch);
+  if (options.relay.claim.owner.empty()) options.relay.claim = claim_request(kRelayBatchSize);
   RelayRunner* running = nullptr;
   options.on_activity = [&running] {
     if (interrupted()) running->stop();
@@ -52,7 +52,8 @@ double rate_of_drain(const std::function<StepResult()>& run) {
 
 }  // namespace
 
-double drain_by_rules(const OurStore& store, const std::filesystem::path& file, std::unique_ptr<ITransport> transport) {
+double drain_rate_with_store_rules(const BenchStoreFactory& store, const std::filesystem::path& file,
+                                   std::unique_ptr<ITransport> transport) {
   RelayService relay(
       {.stores = {{open_store(store.url_of(file)), {{.url = "bench:"}}}}, .maintenance = {.every = Duration{0}}},
       {[&](const std::string&, const OpenContext&) { return std::move(transport); }});
@@ -60,8 +61,8 @@ double drain_by_rules(const OurStore& store, const std::filesystem::path& file, 
   return rate_of_drain([&] { return relay.drain().summary.total; });
 }
 
-double drain_to_nobody(const Context& context, const std::filesystem::path& file) {
-  return drain_by_rules(context.store, file, std::make_unique<NullTransport>());
+double drain_rate_to_null_transport(const Context& context, const std::filesystem::path& file) {
+  return drain_rate_with_store_rules(context.store, file, std::make_unique<NullTransport>());
 }
 
 namespace {
@@ -69,30 +70,32 @@ namespace {
 /// Each has a value for each round. The CPU times are microseconds for an event.
 struct DrainRounds {
   std::vector<double> rates;
-  std::vector<double> own_cpu;
-  std::vector<double> server_cpu;
+  std::vector<double> relay_cpu_us;
+  std::vector<double> server_cpu_us;
 };
 
 void add_drain_round(Context& context, bool write_once, std::uint64_t events, DrainRounds& rounds) {
   const std::filesystem::path file = context.new_store("drain");
-  const Server* server = context.store.server();
-  const auto server_cpu = [&] { return server != nullptr ? server->cpu_at_rest(file) : std::nullopt; };
+  const DatabaseServer* server = context.store.server();
+  const auto server_cpu_us = [&] { return server != nullptr ? server->cpu_seconds_after_flush(file) : std::nullopt; };
   const auto each = [events](double seconds) { return seconds * 1e6 / static_cast<double>(events); };
   std::uint64_t done = 0;
-  for (OurLoop producer(context.store.open(file)); done < events; done += 1000) {
+  for (WaybillLoop producer(context.store.open(file)); done < events; done += 1000) {
     check_interrupt();
     producer.append(context.samples.many(1000));
   }
-  const std::optional<double> server_before = server_cpu();
+  const std::optional<double> server_before = server_cpu_us();
   const double before = cpu_seconds();
   RunnerOptions options;
   options.overlap = true;
   rounds.rates.push_back(rate_of_drain([&] {
-    return run_to_the_end(context.store.for_relay(write_once), file, std::make_unique<NullTransport>(), options).total;
+    return run_relay_until_drained(context.store.with_write_once(write_once), file, std::make_unique<NullTransport>(),
+                                   options)
+        .total;
   }));
-  rounds.own_cpu.push_back(each(cpu_seconds() - before));
-  if (const std::optional<double> after = server_cpu(); after && server_before)
-    rounds.server_cpu.push_back(each(*after - *server_before));
+  rounds.relay_cpu_us.push_back(each(cpu_seconds() - before));
+  if (const std::optional<double> after = server_cpu_us(); after && server_before)
+    rounds.server_cpu_us.push_back(each(*after - *server_before));
   context.store.remove(file);
 }
 
@@ -117,10 +120,10 @@ void measure_drain(Context& context) {
       return;
     }
     line.ours = median(with);
-    line.compare_cost(median(without), "without the flag");
+    line.set_baseline_cost(median(without), "without the flag");
   };
-  add_cpu("the relay's CPU for it", once.own_cpu, usual.own_cpu);
-  if (context.store.server() != nullptr) add_cpu("the server's CPU for it", once.server_cpu, usual.server_cpu);
+  add_cpu("the relay's CPU for it", once.relay_cpu_us, usual.relay_cpu_us);
+  if (context.store.server() != nullptr) add_cpu("the server's CPU for it", once.server_cpu_us, usual.server_cpu_us);
 }
 
 }  // namespace waybill::bench

@@ -9,7 +9,7 @@
 
 namespace waybill::bench {
 
-inline constexpr std::size_t kRelayBatch = 100;  // A relay has this batch by default.
+inline constexpr std::size_t kRelayBatchSize = 100;  // A relay has this batch by default.
 
 [[nodiscard]] Route route_to(std::unique_ptr<ITransport> transport);
 
@@ -21,14 +21,14 @@ class NullTransport final : public ITransport {
 };
 
 /// Runs a relay until the store is drained or a signal arrives.
-RunSummary run_to_the_end(const OurStore& store, const std::filesystem::path& file,
-                          std::unique_ptr<ITransport> transport, RunnerOptions options);
+RunSummary run_relay_until_drained(const BenchStoreFactory& store, const std::filesystem::path& file,
+                                   std::unique_ptr<ITransport> transport, RunnerOptions options);
 
 /// Drains a store as `waybill relay --drain` does, by the store's rules and without an option, but makes no pass of
 /// maintenance. Returns the events per second. Throws std::runtime_error if the destination refuses any.
-[[nodiscard]] double drain_by_rules(const OurStore& store, const std::filesystem::path& file,
-                                    std::unique_ptr<ITransport> transport);
+[[nodiscard]] double drain_rate_with_store_rules(const BenchStoreFactory& store, const std::filesystem::path& file,
+                                                 std::unique_ptr<ITransport> transport);
 /// Drains so to a NullTransport, which measures the store alone.
-[[nodiscard]] double drain_to_nobody(const Context& context, const std::filesystem::path& file);
+[[nodiscard]] double drain_rate_to_null_transport(const Context& context, const std::filesystem::path& file);
 
 }  // namespace waybill::bench

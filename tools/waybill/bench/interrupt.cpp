@@ -9,18 +9,18 @@ namespace {
 
 volatile std::sig_atomic_t g_interrupted = 0;  // A signal handler can portably write only this type.
 
-void note_signal(int) { g_interrupted = 1; }
+void set_interrupted_flag(int) { g_interrupted = 1; }
 
 }  // namespace
 
 InterruptGuard::InterruptGuard() {
   g_interrupted = 0;
   struct sigaction action {};
-  action.sa_handler = note_signal;
+  action.sa_handler = set_interrupted_flag;
   action.sa_flags = static_cast<int>(SA_RESETHAND);
   sigemptyset(&action.sa_mask);
-  sigaction(SIGINT, &action, &old_int_);
-  sigaction(SIGTERM, &action, &old_term_);
+  sigaction(SIGINT, &action, &previous_sigint_action_);
+  sigaction(SIGTERM, &action, &previous_sigterm_action_);
   sigset_t ours{};
   sigemptyset(&ours);
   sigaddset(&ours, SIGINT);
@@ -29,8 +29,8 @@ InterruptGuard::InterruptGuard() {
 }
 
 InterruptGuard::~InterruptGuard() {
-  sigaction(SIGINT, &old_int_, nullptr);
-  sigaction(SIGTERM, &old_term_, nullptr);
+  sigaction(SIGINT, &previous_sigint_action_, nullptr);
+  sigaction(SIGTERM, &previous_sigterm_action_, nullptr);
   pthread_sigmask(SIG_SETMASK, &old_mask_, nullptr);
 }
 
@@ -40,7 +40,7 @@ void check_interrupt() {
   if (interrupted()) throw Interrupted();
 }
 
-void forget_interrupts() noexcept {
+void restore_default_signals() noexcept {
   std::signal(SIGINT, SIG_DFL);
   std::signal(SIGTERM, SIG_DFL);
 }

@@ -21,8 +21,8 @@ class InterruptGuard {
   InterruptGuard& operator=(const InterruptGuard&) = delete;
 
  private:
-  struct sigaction old_int_ {};
-  struct sigaction old_term_ {};
+  struct sigaction previous_sigint_action_ {};
+  struct sigaction previous_sigterm_action_ {};
   sigset_t old_mask_{};
 };
 
@@ -30,6 +30,6 @@ class InterruptGuard {
 /// Throws Interrupted after a signal. Call it between the steps of anything that takes longer than a second.
 void check_interrupt();
 /// Restores the default handling of signals in a forked child.
-void forget_interrupts() noexcept;
+void restore_default_signals() noexcept;
 
 }  // namespace waybill::bench

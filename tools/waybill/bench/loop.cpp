@@ -40,7 +40,7 @@ std::vector<Settlement> delivered(std::span<const Event> events) {
   return outcomes;
 }
 
-void deliver_exactly(Loop& loop, std::size_t events, std::size_t batch) {
+void deliver_event_count(OutboxLoop& loop, std::size_t events, std::size_t batch) {
   for (std::size_t done = 0; done < events;) {
     check_interrupt();
     const std::size_t claimed = loop.relay(std::min(batch, events - done));
@@ -55,43 +55,43 @@ Url with_option(Url url, const std::string& name, const std::string& value) {
   return url;
 }
 
-void OurLoop::append(std::span<const NewEvent> events) {
+void WaybillLoop::append(std::span<const NewEvent> events) {
   for (const AppendResult& result : repository_->append(events))
     if (result.status != AppendStatus::inserted) throw std::runtime_error("the store refused a fresh event");
 }
 
-std::size_t OurLoop::relay(std::size_t limit) {
-  const ExchangeResult result = repository_->exchange(outcomes_, claim_request(limit));
+std::size_t WaybillLoop::relay(std::size_t limit) {
+  const ExchangeResult result = repository_->exchange(pending_settlements_, claim_request(limit));
   for (const SettleStatus status : result.settled)
     if (status != SettleStatus::applied) throw std::runtime_error("the store fenced a valid settlement");
-  outcomes_ = delivered(result.claimed.events);
-  return outcomes_.size();
+  pending_settlements_ = delivered(result.claimed.events);
+  return pending_settlements_.size();
 }
 
-void OurLoop::finish() {
-  if (outcomes_.empty()) return;
-  for (const SettleStatus status : repository_->settle(outcomes_))
+void WaybillLoop::finish() {
+  if (pending_settlements_.empty()) return;
+  for (const SettleStatus status : repository_->settle(pending_settlements_))
     if (status != SettleStatus::applied) throw std::runtime_error("the store fenced a valid settlement");
-  outcomes_.clear();
+  pending_settlements_.clear();
 }
 
-OurStore::OurStore(Url url) : url_(std::move(url)), server_(server_of(url_)) {}
+BenchStoreFactory::BenchStoreFactory(Url url) : url_(std::move(url)), server_(database_server_of(url_)) {}
 
-std::string OurStore::url_of(const std::filesystem::path& file) const {
+std::string BenchStoreFactory::url_of(const std::filesystem::path& file) const {
   if (server_) return server_->url_of(file).to_string();
   Url url = url_;
   if (is_sqlite()) url.path = file.string();
   return url.to_string();
 }
 
-void OurStore::create(const std::filesystem::path& file) const {
+void BenchStoreFactory::create(const std::filesystem::path& file) const {
   OpenContext context;
   context.mode = OpenMode::create;
   if (server_) server_->create(file);
   if (is_sqlite() || server_) static_cast<void>(make_registry().open(url_of(file), context));
 }
 
-void OurStore::create_with_preset(const std::filesystem::path& file) const {
+void BenchStoreFactory::create_with_preset(const std::filesystem::path& file) const {
   if (server_ != nullptr) server_->create(file);
   Url url = Url::parse(url_of(file));
   if (std::none_of(url.query.begin(), url.query.end(), [](const auto& option) { return option.first == "preset"; }))
@@ -99,18 +99,18 @@ void OurStore::create_with_preset(const std::filesystem::path& file) const {
   (void)init_store(url.to_string());
 }
 
-void OurStore::remove(const std::filesystem::path& file) const noexcept {
+void BenchStoreFactory::remove(const std::filesystem::path& file) const noexcept {
   if (server_) return server_->drop(file);
   remove_database(file);
 }
 
-std::unique_ptr<IEventRepository> OurStore::open(const std::filesystem::path& file) const {
+std::unique_ptr<IEventRepository> BenchStoreFactory::open(const std::filesystem::path& file) const {
   std::unique_ptr<IEventRepository> store = make_registry().open(url_of(file));
   return write_once_ ? write_once_->wrap(std::move(store)) : std::move(store);
 }
 
-OurStore OurStore::for_relay(bool write_once, bool purge) const {
-  OurStore copy = *this;
+BenchStoreFactory BenchStoreFactory::with_write_once(bool write_once, bool purge) const {
+  BenchStoreFactory copy = *this;
   if (write_once) copy.write_once_.emplace(WriteOnceOptions{.group = "bench", .purge = purge});
   return copy;
 }

@@ -17,14 +17,14 @@
 
 namespace waybill::bench {
 
-class Server;
+class DatabaseServer;
 
-inline constexpr std::size_t kBatch = 100;  ///< The events of one claim, as in a relay with its defaults.
+inline constexpr std::size_t kClaimBatchSize = 100;  ///< The events of one claim, as in a relay with its defaults.
 
 /// A connection to one store, which the destructor closes.
-class Loop {
+class OutboxLoop {
  public:
-  virtual ~Loop() = default;
+  virtual ~OutboxLoop() = default;
   /// Appends the events in one transaction.
   virtual void append(std::span<const NewEvent> events) = 0;
   /// Runs one step of a relay whose transport accepts everything, and returns the number of claimed events.
@@ -34,9 +34,9 @@ class Loop {
 };
 
 /// The store under test. Like Relay, it settles the last batch and claims the next in one call.
-class OurLoop final : public Loop {
+class WaybillLoop final : public OutboxLoop {
  public:
-  explicit OurLoop(std::unique_ptr<IEventRepository> repository) : repository_(std::move(repository)) {}
+  explicit WaybillLoop(std::unique_ptr<IEventRepository> repository) : repository_(std::move(repository)) {}
   void append(std::span<const NewEvent> events) override;
   std::size_t relay(std::size_t limit) override;
   void finish() override;
@@ -44,16 +44,16 @@ class OurLoop final : public Loop {
 
  private:
   std::unique_ptr<IEventRepository> repository_;
-  std::vector<Settlement> outcomes_;
+  std::vector<Settlement> pending_settlements_;
 };
 
 /// Creates and opens stores that have the options of one URL, each in its own file, database or schema.
-class OurStore {
+class BenchStoreFactory {
  public:
-  explicit OurStore(Url url);
+  explicit BenchStoreFactory(Url url);
   [[nodiscard]] bool is_sqlite() const { return url_.scheme == "sqlite"; }
   /// Returns nullptr for a store that has no server.
-  [[nodiscard]] Server* server() const noexcept { return server_.get(); }
+  [[nodiscard]] DatabaseServer* server() const noexcept { return server_.get(); }
   [[nodiscard]] std::string url_of(const std::filesystem::path& file) const;
   void create(const std::filesystem::path& file) const;
   /// The preset is `production`, unless the URL names another.
@@ -62,12 +62,12 @@ class OurStore {
   [[nodiscard]] std::unique_ptr<IEventRepository> open(const std::filesystem::path& file) const;
   /// Returns a copy for one relay on one file, whose connections write each row once if `write_once` is set.
   /// For `purge` see WriteOnceOptions.
-  [[nodiscard]] OurStore for_relay(bool write_once, bool purge = false) const;
+  [[nodiscard]] BenchStoreFactory with_write_once(bool write_once, bool purge = false) const;
   [[nodiscard]] const Url& url() const noexcept { return url_; }
 
  private:
   Url url_;
-  std::shared_ptr<Server> server_;
+  std::shared_ptr<DatabaseServer> server_;
   std::optional<WriteOnce> write_once_;
 };
 
@@ -75,7 +75,7 @@ class OurStore {
 /// Returns settlements that record all the events as delivered.
 [[nodiscard]] std::vector<Settlement> delivered(std::span<const Event> events);
 /// Claims and settles exactly `events` events. Throws std::runtime_error if the backlog has fewer.
-void deliver_exactly(Loop& loop, std::size_t events, std::size_t batch);
+void deliver_event_count(OutboxLoop& loop, std::size_t events, std::size_t batch);
 /// Returns `url` with the option set to `value`, in place of any value that it had.
 [[nodiscard]] Url with_option(Url url, const std::string& name, const std::string& value);
 

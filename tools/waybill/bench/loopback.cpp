@@ -36,9 +36,9 @@ struct Socket {
 };
 
 /// An HTTP connection with one request at a time.
-class Client {
+class HttpClient {
  public:
-  explicit Client(std::uint16_t port) {
+  explicit HttpClient(std::uint16_t port) {
     const sockaddr_in address = loopback(port);
     const int yes = 1;
     if (::setsockopt(socket_.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes) != 0 ||
@@ -47,8 +47,8 @@ class Client {
   }
   [[nodiscard]] int fd() const { return socket_.fd; }
 
-  void ask(const std::string& request) {
-    answer_.clear();
+  void send_request(const std::string& request) {
+    response_.clear();
     if (::send(socket_.fd, request.data(), request.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(request.size()))
       throw std::runtime_error("a request was not taken");
   }
@@ -57,22 +57,22 @@ class Client {
     std::array<char, 4096> part{};
     const ssize_t size = ::recv(socket_.fd, part.data(), part.size(), 0);
     if (size <= 0) throw std::runtime_error("the server has hung up");
-    answer_.append(part.data(), static_cast<std::size_t>(size));
+    response_.append(part.data(), static_cast<std::size_t>(size));
     constexpr std::string_view kEnd = "\r\n\r\n";
     constexpr std::string_view kLength = "Content-Length: ";
-    const std::size_t end = answer_.find(kEnd);
+    const std::size_t end = response_.find(kEnd);
     if (end == std::string::npos) return false;
     std::size_t length = 0;
-    if (const std::size_t field = answer_.find(kLength); field < end)
-      std::from_chars(answer_.data() + field + kLength.size(), answer_.data() + end, length);
-    if (answer_.size() < end + kEnd.size() + length) return false;
-    if (!answer_.starts_with("HTTP/1.1 2")) throw std::runtime_error("the server answered " + answer_);
+    if (const std::size_t field = response_.find(kLength); field < end)
+      std::from_chars(response_.data() + field + kLength.size(), response_.data() + end, length);
+    if (response_.size() < end + kEnd.size() + length) return false;
+    if (!response_.starts_with("HTTP/1.1 2")) throw std::runtime_error("the server answered " + response_);
     return true;
   }
 
  private:
   Socket socket_;
-  std::string answer_;
+  std::string response_;
 };
 
 }  // namespace
@@ -90,7 +90,7 @@ ClosedPort::ClosedPort() : socket_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC,
 
 ClosedPort::~ClosedPort() { ::close(socket_); }
 
-void send_without_delay(int socket) {
+void set_tcp_nodelay(int socket) {
   const int yes = 1;
   ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
 }
@@ -101,19 +101,19 @@ void exec_serve(const std::string& program, const std::string& store, const std:
 }
 
 void send_requests(std::uint16_t port, const std::vector<std::string>& requests, std::size_t connections) {
-  std::deque<Client> clients;
+  std::deque<HttpClient> clients;
   std::vector<pollfd> waiting;
   auto next = requests.begin();
   while (clients.size() < std::min(connections, requests.size())) {
     waiting.push_back({clients.emplace_back(port).fd(), POLLIN, 0});
-    clients.back().ask(*next++);
+    clients.back().send_request(*next++);
   }
   for (std::size_t answered = 0; answered < requests.size();) {
     ::poll(waiting.data(), waiting.size(), -1);
     for (std::size_t i = 0; i < waiting.size(); ++i) {
       if (waiting[i].revents == 0 || !clients[i].read()) continue;
       ++answered;
-      if (next != requests.end()) clients[i].ask(*next++);
+      if (next != requests.end()) clients[i].send_request(*next++);
     }
   }
 }

@@ -21,7 +21,7 @@ class LoopbackServer {
 
  private:
   std::uint16_t port_;
-  Child child_;
+  ChildProcess child_;
 };
 
 /// A loopback port that refuses connections. It is bound, so no other program can take it.
@@ -41,7 +41,7 @@ class ClosedPort {
 };
 
 /// Sets TCP_NODELAY.
-void send_without_delay(int socket);
+void set_tcp_nodelay(int socket);
 
 /// Replaces this process with `waybill serve`.
 void exec_serve(const std::string& program, const std::string& store, const std::string& port);

@@ -121,7 +121,7 @@ std::int64_t now_microseconds() {
       .count();
 }
 
-void pause_for(std::chrono::microseconds length) {
+void interruptible_sleep(std::chrono::microseconds length) {
   const auto end = steady_clock::now() + length;
   for (;;) {
     check_interrupt();
@@ -138,12 +138,12 @@ SharedMemory::SharedMemory(std::size_t size)
 
 SharedMemory::~SharedMemory() { ::munmap(data_, size_); }
 
-Child::Child(const std::function<void()>& body) {
+ChildProcess::ChildProcess(const std::function<void()>& body) {
   const pid_t parent = ::getpid();
   pid_ = ::fork();
   if (pid_ < 0) fail(errno, "can't start a child process");
   if (pid_ > 0) return;
-  forget_interrupts();
+  restore_default_signals();
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(1);
   try {
@@ -155,32 +155,33 @@ Child::Child(const std::function<void()>& body) {
   ::_exit(0);
 }
 
-Child::~Child() {
+ChildProcess::~ChildProcess() {
   if (reaped_ || pid_ <= 0) return;
   ::kill(pid_, SIGKILL);
   while (::waitpid(pid_, &status_, 0) < 0 && errno == EINTR) {
   }
 }
 
-bool Child::ended() const {
+bool ChildProcess::ended() const {
   if (!reaped_) reaped_ = ::waitpid(pid_, &status_, WNOHANG) == pid_;
   return reaped_;
 }
 
-void Child::wait_until(const std::function<bool()>& done, std::chrono::seconds limit, const std::string& what) const {
+void ChildProcess::wait_until(const std::function<bool()>& done, std::chrono::seconds limit,
+                              const std::string& what) const {
   const auto end = steady_clock::now() + limit;
   while (!done()) {
     if (ended()) throw std::runtime_error("a child process ended before " + what);
     if (steady_clock::now() > end) throw std::runtime_error("waited too long for " + what);
-    pause_for(std::chrono::milliseconds(1));
+    interruptible_sleep(std::chrono::milliseconds(1));
   }
 }
 
-void Child::join(std::chrono::seconds limit) {
+void ChildProcess::join(std::chrono::seconds limit) {
   const auto end = steady_clock::now() + limit;
   while (!ended()) {
     if (steady_clock::now() > end) throw std::runtime_error("a child process does not end");
-    pause_for(std::chrono::milliseconds(1));
+    interruptible_sleep(std::chrono::milliseconds(1));
   }
   if (!WIFEXITED(status_) || WEXITSTATUS(status_) != 0) throw std::runtime_error("a child process failed");
 }

@@ -37,9 +37,9 @@ struct IoCounters {
 inline constexpr std::chrono::seconds kChildTimeout{300};
 
 /// Sleeps, and throws Interrupted when a signal came.
-void pause_for(std::chrono::microseconds length);
+void interruptible_sleep(std::chrono::microseconds length);
 
-/// Memory that forked children share. `Shared` puts a T in it, which must have only atomics and plain data.
+/// Memory that forked children share. `ProcessShared` puts a T in it, which must have only atomics and plain data.
 class SharedMemory {
  public:
   explicit SharedMemory(std::size_t size);
@@ -54,9 +54,9 @@ class SharedMemory {
 };
 
 template <class T>
-class Shared {
+class ProcessShared {
  public:
-  Shared() : memory_(sizeof(T)), value_(new (memory_.data()) T()) {}
+  ProcessShared() : memory_(sizeof(T)), value_(new (memory_.data()) T()) {}
   [[nodiscard]] T* operator->() const noexcept { return value_; }
   [[nodiscard]] T& operator*() const noexcept { return *value_; }
 
@@ -66,13 +66,13 @@ class Shared {
 };
 
 /// A forked child. It is killed when this goes away, and when this process dies.
-class Child {
+class ChildProcess {
  public:
   /// Runs `body` in a child and ends it; an exception is printed to stderr and makes the exit status 1.
-  explicit Child(const std::function<void()>& body);
-  ~Child();
-  Child(const Child&) = delete;
-  Child& operator=(const Child&) = delete;
+  explicit ChildProcess(const std::function<void()>& body);
+  ~ChildProcess();
+  ChildProcess(const ChildProcess&) = delete;
+  ChildProcess& operator=(const ChildProcess&) = delete;
 
   [[nodiscard]] pid_t pid() const noexcept { return pid_; }
   /// Polls until `done`; throws std::runtime_error when the child has ended or the time is up first, Interrupted after

@@ -13,13 +13,13 @@
 namespace waybill::bench {
 
 struct Goal {
-  enum class Kind { ratio_at_least, ours_below };
+  enum class Kind { ratio_at_least, value_below };
   Kind kind{Kind::ratio_at_least};
   double limit{0};
 };
 
 [[nodiscard]] inline Goal at_least(double ratio) { return {Goal::Kind::ratio_at_least, ratio}; }
-[[nodiscard]] inline Goal below(double limit) { return {Goal::Kind::ours_below, limit}; }
+[[nodiscard]] inline Goal below(double limit) { return {Goal::Kind::value_below, limit}; }
 
 /// One line of the table.
 struct Measurement {
@@ -29,19 +29,19 @@ struct Measurement {
   std::optional<double> ours{};
   std::optional<Goal> goal{};
   std::string note{};             ///< The table prints it below the line.
-  std::optional<double> other{};  ///< The result of the baseline that `other_is` names.
-  std::string other_is{"naive"};
-  std::optional<Spread> ratio{};                          ///< Above 1, waybill is better than the baseline.
+  std::optional<double> other{};  ///< The result of the baseline that `baseline_label` names.
+  std::string baseline_label{"naive"};
+  std::optional<MedianAndRange> ratio{};                  ///< Above 1, waybill is better than the baseline.
   std::vector<std::pair<std::string, double>> details{};  ///< Only JSON shows them. Each key includes its unit.
 
-  [[nodiscard]] bool reached() const;
+  [[nodiscard]] bool is_goal_reached() const;
   /// Sets the baseline and the ratio for a figure of which less is better. `ours` must be set.
-  void compare_cost(double baseline, std::string baseline_is);
+  void set_baseline_cost(double baseline, std::string baseline_is);
 };
 
 /// Returns a line that compares rates in events per second. `ours` and `other` have one value for each round.
 [[nodiscard]] Measurement compare_rates(std::string name, std::string title, const std::vector<double>& ours,
-                                        const std::vector<double>& other, std::string other_is,
+                                        const std::vector<double>& other, std::string baseline_label,
                                         std::optional<Goal> goal = {}, std::string note = {});
 
 /// Formats like printf. The result is cut at 255 bytes.
@@ -56,13 +56,13 @@ template <class... Values>
   return formatted("p50 %.2f, p99 %.2f, max %.2f ms", median(times), percentile(times, 0.99), largest(times));
 }
 
-struct Condition {
+struct RunCondition {
   std::string name;
   std::string value;
 };
 
 struct Report {
-  std::vector<Condition> conditions;
+  std::vector<RunCondition> conditions;
   std::vector<Measurement> measurements;
   bool complete{true};  ///< False if the run was interrupted.
 };

@@ -14,21 +14,23 @@ std::string event_number(std::uint64_t number) {
   return text.data();
 }
 
-std::uint64_t number_of(const std::string& event_no) {
+std::uint64_t sample_number_of(const std::string& event_no) {
   return event_no.size() > 3 ? std::stoull(event_no.substr(3)) : 0;
 }
 
 /// SplitMix64 (Steele, Lea, Flood 2014).
-std::uint64_t Samples::random() {
+std::uint64_t EventGenerator::random() {
   std::uint64_t z = (random_state_ += 0x9e3779b97f4a7c15U);
   z = (z ^ (z >> 30U)) * 0xbf58476d1ce4e5b9U;
   z = (z ^ (z >> 27U)) * 0x94d049bb133111ebU;
   return z ^ (z >> 31U);
 }
 
-NewEvent Samples::one() { return of_aggregate("order-" + std::to_string(random() % kAggregates)); }
+NewEvent EventGenerator::one() {
+  return next_event_of_aggregate("order-" + std::to_string(random() % kAggregateCount));
+}
 
-NewEvent Samples::of_aggregate(std::string aggregate_id) {
+NewEvent EventGenerator::next_event_of_aggregate(std::string aggregate_id) {
   NewEvent event;
   event.event_no = event_number(next_event_number_++);
   event.aggregate_type = "ORDER";
@@ -47,14 +49,14 @@ NewEvent Samples::of_aggregate(std::string aggregate_id) {
   return event;
 }
 
-std::vector<NewEvent> Samples::many(std::size_t count) {
+std::vector<NewEvent> EventGenerator::many(std::size_t count) {
   std::vector<NewEvent> events;
   events.reserve(count);
   for (std::size_t i = 0; i < count; ++i) events.push_back(one());
   return events;
 }
 
-std::vector<Event> Samples::claimed(std::size_t count) {
+std::vector<Event> EventGenerator::claimed(std::size_t count) {
   std::vector<Event> events(count);
   for (Event& event : events) static_cast<EventContent&>(event) = one();
   return events;

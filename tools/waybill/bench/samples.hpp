@@ -11,22 +11,22 @@
 namespace waybill::bench {
 
 inline constexpr std::size_t kPayloadBytes = 256;
-inline constexpr std::uint64_t kAggregates = 100'000;
+inline constexpr std::uint64_t kAggregateCount = 100'000;
 /// Appended events are numbered from here, after all the rows that a fixture writes by SQL.
-inline constexpr std::uint64_t kFirstSample = 1'000'000'000;
+inline constexpr std::uint64_t kFirstSampleNumber = 1'000'000'000;
 
 /// Returns `EVT` followed by 17 digits.
 [[nodiscard]] std::string event_number(std::uint64_t number);
 /// Reverses event_number().
-[[nodiscard]] std::uint64_t number_of(const std::string& event_no);
+[[nodiscard]] std::uint64_t sample_number_of(const std::string& event_no);
 
 /// A stream of events; the same start and seed give the same stream.
-class Samples {
+class EventGenerator {
  public:
-  explicit Samples(std::uint64_t first = kFirstSample, std::uint64_t seed = 1)
+  explicit EventGenerator(std::uint64_t first = kFirstSampleNumber, std::uint64_t seed = 1)
       : next_event_number_(first), random_state_(seed) {}
   [[nodiscard]] NewEvent one();
-  [[nodiscard]] NewEvent of_aggregate(std::string aggregate_id);
+  [[nodiscard]] NewEvent next_event_of_aggregate(std::string aggregate_id);
   [[nodiscard]] std::vector<NewEvent> many(std::size_t count);
   /// Returns the same events as many(), in the form that a transport takes.
   [[nodiscard]] std::vector<Event> claimed(std::size_t count);

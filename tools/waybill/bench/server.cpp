@@ -11,32 +11,32 @@
 
 namespace waybill::bench {
 
-std::string Server::name_of(const File& file) {
+std::string DatabaseServer::database_name_of(const File& file) {
   static const pid_t kRun = ::getpid();  // A forked child must come to the same name.
   std::string name = "waybill_bench_" + std::to_string(kRun) + "_" + file.stem().string();
   std::replace(name.begin(), name.end(), '-', '_');
   return name;
 }
 
-void Server::create(const File& file) {
-  create_named(name_of(file));
+void DatabaseServer::create(const File& file) {
+  create_database(database_name_of(file));
   created_databases_.push_back(file);
 }
 
-void Server::drop(const File& file) noexcept {
+void DatabaseServer::drop(const File& file) noexcept {
   try {
-    drop_named(name_of(file));
+    drop_database(database_name_of(file));
   } catch (const std::runtime_error&) {
     // An unreachable server keeps the tables, under a name that shows where they came from.
   }
   std::erase(created_databases_, file);
 }
 
-void Server::drop_all() noexcept {
+void DatabaseServer::drop_all() noexcept {
   while (!created_databases_.empty()) drop(File(created_databases_.back()));
 }
 
-void Server::fill(const File& file, const FillRows& rows) const {
+void DatabaseServer::fill(const File& file, const ServerFixtureRows& rows) const {
   constexpr std::uint64_t kRowsAtOnce = 50'000;
   const bool is_old = rows.age.count() != 0;
   const std::string then = ", CURRENT_TIMESTAMP - INTERVAL '" + std::to_string(rows.age.count()) + "' DAY";
@@ -51,20 +51,20 @@ void Server::fill(const File& file, const FillRows& rows) const {
         columns + ") WITH RECURSIVE numbers (n) AS (SELECT " + std::to_string(rows.first + done) +
         " UNION ALL SELECT n + 1 FROM numbers WHERE n < " + std::to_string(last) +
         ") SELECT CONCAT('FILL', LPAD(CONCAT(n), 16, '0')), 'ORDER', " + rows.aggregate +
-        ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', " + json_object() +
+        ", 'ORDER_CREATED', 'order-service', 'MQ', 'order.created', " + json_object_function() +
         "('n', n, 'note', REPEAT('x', 230)), " + state + " FROM numbers");
   }
-  load(file, inserts);
+  run_inserts_and_analyze(file, inserts);
 }
 
-double Server::seconds_of(const File& file, const std::string& sql) const {
+double DatabaseServer::time_statement(const File& file, const std::string& sql) const {
   const Session session = connect(file);
   const auto start = std::chrono::steady_clock::now();
   session(sql);
   return seconds_since(start);
 }
 
-std::shared_ptr<Server> server_of([[maybe_unused]] const Url& url) {
+std::shared_ptr<DatabaseServer> database_server_of([[maybe_unused]] const Url& url) {
 #ifdef WAYBILL_WITH_MYSQL
   if (url.scheme == "mysql" || url.scheme == "mariadb") return mysql_server(url);
 #endif

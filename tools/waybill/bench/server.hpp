@@ -17,7 +17,7 @@
 namespace waybill::bench {
 
 /// Rows of the outbox that are written by SQL, numbered from `first` on.
-struct FillRows {
+struct ServerFixtureRows {
   std::uint64_t first{1};
   std::uint64_t count{0};
   std::string aggregate;     ///< The aggregate is SQL in terms of the number n.
@@ -26,56 +26,56 @@ struct FillRows {
 };
 
 /// A derived class drops what is left in its destructor, by drop_all(). Methods throw std::runtime_error.
-class Server {
+class DatabaseServer {
  public:
   using File = std::filesystem::path;
   /// A connection. It runs a statement as a transaction of its own, and returns the rows. Thread-confined.
   using Session = std::function<std::vector<std::vector<std::string>>(const std::string& sql)>;
-  virtual ~Server() = default;
+  virtual ~DatabaseServer() = default;
 
   /// Returns `mysql` or `postgres`.
   [[nodiscard]] virtual std::string scheme() const = 0;
-  [[nodiscard]] virtual std::vector<Condition> conditions() const = 0;
+  [[nodiscard]] virtual std::vector<RunCondition> conditions() const = 0;
   /// Returns how many times as fast as the baseline a cycle should be.
-  [[nodiscard]] virtual double cycle_goal() const = 0;
+  [[nodiscard]] virtual double cycle_speedup_goal() const = 0;
   [[nodiscard]] virtual Url url_of(const File& file) const = 0;
   void create(const File& file);
   void drop(const File& file) noexcept;
 
   /// Creates the table of the hand-written loop in a file that was created empty.
   virtual void create_baseline(const File& file) const = 0;
-  [[nodiscard]] virtual std::unique_ptr<Loop> open_baseline(const File& file) const = 0;
-  void fill(const File& file, const FillRows& rows) const;
+  [[nodiscard]] virtual std::unique_ptr<OutboxLoop> open_baseline(const File& file) const = 0;
+  void fill(const File& file, const ServerFixtureRows& rows) const;
   /// Waits for the server to finish the background work that a bulk load causes: MySQL flushes its dirty pages, and
   /// PostgreSQL vacuums. A real table grows its history over weeks, so its claims do not compete with that work.
   virtual void rest(const File& file) const = 0;
   /// Calls rest(), and returns all CPU seconds of the server so far, or nullopt if its processes can't be read here.
-  [[nodiscard]] virtual std::optional<double> cpu_at_rest(const File& file) const = 0;
+  [[nodiscard]] virtual std::optional<double> cpu_seconds_after_flush(const File& file) const = 0;
   /// Opens a snapshot that lasts as long as the result.
   [[nodiscard]] virtual std::shared_ptr<void> hold_snapshot(const File& file) const = 0;
   [[nodiscard]] virtual std::uint64_t deadlocks(const File& file) const = 0;
   /// Returns the seconds that a statement takes on a connection that is open already.
-  [[nodiscard]] double seconds_of(const File& file, const std::string& sql) const;
+  [[nodiscard]] double time_statement(const File& file, const std::string& sql) const;
   [[nodiscard]] virtual Session connect(const File& file) const = 0;
 
  protected:
-  [[nodiscard]] static std::string name_of(const File& file);
+  [[nodiscard]] static std::string database_name_of(const File& file);
   void drop_all() noexcept;
 
  private:
-  virtual void create_named(const std::string& name) const = 0;
-  virtual void drop_named(const std::string& name) const = 0;
+  virtual void create_database(const std::string& name) const = 0;
+  virtual void drop_database(const std::string& name) const = 0;
   /// Runs the statements on one connection, and then updates the outbox's statistics.
-  virtual void load(const File& file, const std::vector<std::string>& inserts) const = 0;
+  virtual void run_inserts_and_analyze(const File& file, const std::vector<std::string>& inserts) const = 0;
   /// Returns the name of the SQL function that makes a JSON object of keys and values.
-  [[nodiscard]] virtual std::string json_object() const = 0;
+  [[nodiscard]] virtual std::string json_object_function() const = 0;
 
   std::vector<File> created_databases_;
 };
 
 /// Returns nullptr if the URL names no server that this build supports.
-[[nodiscard]] std::shared_ptr<Server> server_of(const Url& url);
-[[nodiscard]] std::shared_ptr<Server> mysql_server(const Url& url);
-[[nodiscard]] std::shared_ptr<Server> postgres_server(const Url& url);
+[[nodiscard]] std::shared_ptr<DatabaseServer> database_server_of(const Url& url);
+[[nodiscard]] std::shared_ptr<DatabaseServer> mysql_server(const Url& url);
+[[nodiscard]] std::shared_ptr<DatabaseServer> postgres_server(const Url& url);
 
 }  // namespace waybill::bench

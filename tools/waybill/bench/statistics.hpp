@@ -28,13 +28,13 @@ namespace waybill::bench {
   return values.empty() ? 0 : *std::max_element(values.begin(), values.end());
 }
 
-struct Spread {
+struct MedianAndRange {
   double median{0};
   double min{0};
   double max{0};
 };
 
-[[nodiscard]] inline Spread spread_of(const std::vector<double>& values) {
+[[nodiscard]] inline MedianAndRange median_and_range_of(const std::vector<double>& values) {
   if (values.empty()) return {};
   const auto [low, high] = std::minmax_element(values.begin(), values.end());
   return {median(values), *low, *high};

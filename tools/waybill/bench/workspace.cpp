@@ -39,11 +39,11 @@ Workspace::~Workspace() {
   fs::remove_all(folder_, ignored);
 }
 
-fs::path Workspace::fresh(const std::string& stem) {
+fs::path Workspace::unique_path(const std::string& stem) {
   return folder_ / (stem + "-" + std::to_string(next_file_number_++) + ".db");
 }
 
-void Workspace::require_room(std::uint64_t bytes) const {
+void Workspace::require_free_space(std::uint64_t bytes) const {
   const fs::space_info space = fs::space(folder_);
   if (space.available < bytes)
     throw std::runtime_error("this measure needs " + std::to_string(bytes >> 20U) + " MiB of disk, '" +

@@ -18,9 +18,9 @@ class Workspace {
 
   [[nodiscard]] const std::filesystem::path& folder() const noexcept { return folder_; }
   /// Returns a path that this run has not used yet.
-  [[nodiscard]] std::filesystem::path fresh(const std::string& stem);
+  [[nodiscard]] std::filesystem::path unique_path(const std::string& stem);
   /// Throws std::runtime_error when the disk has less room than that.
-  void require_room(std::uint64_t bytes) const;
+  void require_free_space(std::uint64_t bytes) const;
   /// Describes the file system from the mount table, such as `ext4 on /dev/vda`.
   [[nodiscard]] std::string file_system() const;
   /// Returns the median milliseconds of a 4 KiB append with fdatasync.

@@ -24,9 +24,9 @@ CLI::Option* add_duration(CLI::App& app, const std::string& names, Duration& tar
       ->default_str(format_duration(target));
 }
 
-void refuse_shared_settings(CLI::Option& option) { option.configurable(false); }
+void ignore_global_settings(CLI::Option& option) { option.configurable(false); }
 
-bool takes_shared_settings(const CLI::Option& option) { return option.get_configurable(); }
+bool accepts_global_settings(const CLI::Option& option) { return option.get_configurable(); }
 
 CLI::Option* add_choice(CLI::App& app, const std::string& names, std::string& target, const std::string& type,
                         const std::string& choices, const std::string& help) {
@@ -35,7 +35,7 @@ CLI::Option* add_choice(CLI::App& app, const std::string& names, std::string& ta
 }
 
 CLI::Option* add_count(CLI::App& app, const std::string& names, std::size_t& target, const std::string& help,
-                       Range range) {
+                       CountRange range) {
   const auto read = [&target, names, range](const std::string& text) {
     if (const std::string problem = read_count(text, range, target); !problem.empty())
       throw CLI::ValidationError(names, problem);
@@ -43,7 +43,7 @@ CLI::Option* add_count(CLI::App& app, const std::string& names, std::size_t& tar
   return app.add_option_function<std::string>(names, read, help)->type_name("N")->default_str(std::to_string(target));
 }
 
-std::string read_count(const std::string& text, Range range, std::size_t& value) {
+std::string read_count(const std::string& text, CountRange range, std::size_t& value) {
   const auto number = detail::parse_number<std::size_t>(text);
   if (!number || *number < range.min || *number > range.max)
     return "'" + text + "' is not a whole number from " + std::to_string(range.min) + " to " +
@@ -75,7 +75,7 @@ std::string choices_of(const CLI::Option& option) {
                                  : CLI::detail::find_and_replace(type.substr(at + 2, type.size() - at - 3), ",", "|");
 }
 
-std::string in_words(std::string choices) {
+std::string choices_as_phrase(std::string choices) {
   if (const std::size_t last = choices.rfind('|'); last != std::string::npos) choices.replace(last, 1, " or ");
   return CLI::detail::find_and_replace(std::move(choices), "|", ", ");
 }
@@ -95,8 +95,9 @@ std::string explain(const CLI::ParseError& error) {
   const std::string name = what.substr(0, what.find_first_of(": "));
   const auto between = [&](std::size_t begin, std::size_t end) { return what.substr(begin, end - begin); };
   if (const std::size_t at = what.rfind(" not in {"); at != std::string::npos && what.ends_with('}'))
-    return name + " must be " + in_words(CLI::detail::find_and_replace(between(at + 9, what.size() - 1), ",", "|")) +
-           ", not '" + between(name.size() + 2, at) + "'";
+    return name + " must be " +
+           choices_as_phrase(CLI::detail::find_and_replace(between(at + 9, what.size() - 1), ",", "|")) + ", not '" +
+           between(name.size() + 2, at) + "'";
   if (const std::size_t at = what.find(" = "); error.get_name() == "ConversionError" && at != std::string::npos)
     return between(what.find(": ") + 2, at) +
            (at + 3 == what.size() ? " needs a value" : " must be true or false, not '" + what.substr(at + 3) + "'");
@@ -106,7 +107,7 @@ std::string explain(const CLI::ParseError& error) {
   return name + (what.find("At Most") == std::string::npos ? " needs a value" : " takes one value, but has several");
 }
 
-void give_values(CLI::Option& option, const std::vector<std::string>& values, const std::string& origin) {
+void set_option_values(CLI::Option& option, const std::vector<std::string>& values, const std::string& origin) {
   try {
     option.add_result(values)->run_callback();
   } catch (const CLI::ParseError& error) {

@@ -10,7 +10,7 @@
 
 namespace waybill::cli {
 
-struct Range {
+struct CountRange {
   std::size_t min{0};
   std::size_t max{1000000000};
 };
@@ -25,16 +25,16 @@ CLI::Option* add_duration(CLI::App& app, const std::string& names, Duration& tar
                           DurationRange range = {});
 /// Keeps an option from the top level of the configuration file and from variables that name no verb. It is for a flag
 /// whose shared setting is meant for other verbs, such as the port that a relay listens on.
-void refuse_shared_settings(CLI::Option& option);
-[[nodiscard]] bool takes_shared_settings(const CLI::Option& option);
+void ignore_global_settings(CLI::Option& option);
+[[nodiscard]] bool accepts_global_settings(const CLI::Option& option);
 /// Adds an option that takes one of the words in `choices`, which are written as `none|aggregate`.
 CLI::Option* add_choice(CLI::App& app, const std::string& names, std::string& target, const std::string& type,
                         const std::string& choices, const std::string& help);
 /// Adds a whole number within the range.
 CLI::Option* add_count(CLI::App& app, const std::string& names, std::size_t& target, const std::string& help,
-                       Range range = {});
+                       CountRange range = {});
 /// Sets `value` and returns an empty text, or returns what is wrong with `text` as such a number.
-[[nodiscard]] std::string read_count(const std::string& text, Range range, std::size_t& value);
+[[nodiscard]] std::string read_count(const std::string& text, CountRange range, std::size_t& value);
 /// Adds a text that may be given several times, with one value each time.
 CLI::Option* add_list(CLI::App& app, const std::string& names, std::vector<std::string>& target,
                       const std::string& help);
@@ -47,13 +47,13 @@ CLI::Option* add_time(CLI::App& app, const std::string& names, std::string& targ
 /// Returns the words that an option takes, as in `none|aggregate`, or an empty text if it takes any value.
 [[nodiscard]] std::string choices_of(const CLI::Option& option);
 /// Returns `a|b|c` as "a, b or c".
-[[nodiscard]] std::string in_words(std::string choices);
+[[nodiscard]] std::string choices_as_phrase(std::string choices);
 /// Lets every option with choices take them in any letter case. Call it when all options are declared.
 void ignore_case_of_choices(CLI::App& app);
 /// Returns an error of the parser as a sentence.
 [[nodiscard]] std::string explain(const CLI::ParseError& error);
 /// Gives an option values from outside the command line. Throws ConfigError, whose text begins with `origin`.
-void give_values(CLI::Option& option, const std::vector<std::string>& values, const std::string& origin);
+void set_option_values(CLI::Option& option, const std::vector<std::string>& values, const std::string& origin);
 
 /// Returns what is wrong with `text` as such a point in time, or an empty text.
 [[nodiscard]] std::string check_time(const std::string& text);

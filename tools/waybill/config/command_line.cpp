@@ -11,7 +11,7 @@
 namespace waybill::cli {
 namespace {
 
-std::vector<std::string>& kept_arguments() {
+std::vector<std::string>& saved_arguments() {
   static std::vector<std::string> arguments;
   return arguments;
 }
@@ -19,20 +19,20 @@ std::vector<std::string>& kept_arguments() {
 }  // namespace
 
 void take_arguments(std::span<char*> arguments) {
-  kept_arguments().assign(arguments.begin(), arguments.end());
+  saved_arguments().assign(arguments.begin(), arguments.end());
   for (char* argument : arguments)
     for (const std::string_view secret : secrets_of_url(from_first_url(argument)))
       std::fill_n(argument + (secret.data() - argument), secret.size(), '*');
   for (std::size_t at = 0; at < arguments.size(); ++at)
     for (const std::string flag : {"--header", "--bearer-token"}) {
-      const std::string& word = kept_arguments()[at];
+      const std::string& word = saved_arguments()[at];
       const std::size_t begin = word.starts_with(flag + "=") ? flag.size() + 1 : 0;
-      if (begin > 0 || (at > 0 && kept_arguments()[at - 1] == flag))
+      if (begin > 0 || (at > 0 && saved_arguments()[at - 1] == flag))
         std::fill_n(arguments[at] + begin, word.size() - begin, '*');
     }
 }
 
-const std::vector<std::string>& own_arguments() { return kept_arguments(); }
+const std::vector<std::string>& own_arguments() { return saved_arguments(); }
 
 bool is_among_arguments(std::string_view value) {
   return std::any_of(own_arguments().begin(), own_arguments().end(),

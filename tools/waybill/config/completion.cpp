@@ -9,26 +9,26 @@
 namespace waybill::cli {
 namespace {
 
-constexpr const char* kBashBegins = R"(# Completion for waybill, as `waybill manual --completion` prints it.
+constexpr const char* kBashPrologue = R"(# Completion for waybill, as `waybill manual --completion` prints it.
 _waybill() {
   local verb=${COMP_WORDS[1]} word=${COMP_WORDS[COMP_CWORD]} flag=${COMP_WORDS[COMP_CWORD - 1]} words=
   if [ "$word" = = ]; then word=; elif [ "$flag" = = ]; then flag=${COMP_WORDS[COMP_CWORD - 2]}; fi
   if [ "$COMP_CWORD" -eq 1 ]; then verb= flag=; fi
   case "$verb $flag" in
 )";
-constexpr const char* kBashEnds = R"(  esac
+constexpr const char* kBashEpilogue = R"(  esac
   COMPREPLY=($(compgen -W "$words" -- "$word"))
 }
 complete -o default -F _waybill waybill
 )";
 
-constexpr const char* kZshBegins = R"(#compdef waybill
+constexpr const char* kZshPrologue = R"(#compdef waybill
 # Completion for waybill, as `waybill manual --completion=zsh` prints it.
 _waybill() {
   local -a verbs flags
 )";
 // Found in $fpath, the file is the body of the function; else it was sourced.
-constexpr const char* kZshEnds = R"(  esac
+constexpr const char* kZshEpilogue = R"(  esac
   if (( CURRENT == 2 )) || [[ $words[2] == help ]]; then
     _describe verb verbs
     return
@@ -44,7 +44,7 @@ else
 fi
 )";
 
-constexpr const char* kFishBegins = R"(# Completion for waybill, as `waybill manual --completion=fish` prints it.
+constexpr const char* kFishPrologue = R"(# Completion for waybill, as `waybill manual --completion=fish` prints it.
 function __waybill_verb
     set -l words (commandline -opc)
     contains -- "$words[2]" $argv
@@ -53,7 +53,7 @@ complete -c waybill -f
 complete -c waybill -n '__waybill_verb ""' -a help -d 'describes a command'
 )";
 
-std::string backslashed(std::string_view text, std::string_view special) {
+std::string backslash_escaped(std::string_view text, std::string_view special) {
   std::string escaped;
   for (const char character : text) {
     if (character == '\\' || special.find(character) != std::string_view::npos) escaped += '\\';
@@ -64,7 +64,7 @@ std::string backslashed(std::string_view text, std::string_view special) {
 
 std::string choice_words(const OptionHelp& flag) { return CLI::detail::find_and_replace(flag.choices, "|", " "); }
 
-bool names_file(const OptionHelp& flag) {
+bool takes_file_path(const OptionHelp& flag) {
   return flag.value == "FILE" || flag.value == "PATH" || flag.value == "PROGRAM" || flag.value.starts_with("DIR");
 }
 
@@ -84,24 +84,25 @@ std::string bash_flags(const std::vector<OptionHelp>& flags) {
 
 void write_zsh_flags(std::ostream& out, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags) {
-    std::string spec = (flag.repeats ? "*--" : "--") + flag.name + (flag.value.empty() ? "[" : "=[") +
-                       backslashed(flag.text, "[]") + "]";
-    const std::string others = names_file(flag) ? "_files" : " ";
+    std::string spec = (flag.is_repeatable ? "*--" : "--") + flag.name + (flag.value.empty() ? "[" : "=[") +
+                       backslash_escaped(flag.text, "[]") + "]";
+    const std::string others = takes_file_path(flag) ? "_files" : " ";
     if (!flag.value.empty())
-      spec +=
-          ":" + backslashed(flag.value, ":") + ":" + (flag.choices.empty() ? others : "(" + choice_words(flag) + ")");
+      spec += ":" + backslash_escaped(flag.value, ":") + ":" +
+              (flag.choices.empty() ? others : "(" + choice_words(flag) + ")");
     std::erase(spec, '`');  // shell_word() would spend a subshell on it
     out << "      " << shell_word(spec) << "\n";
   }
 }
 
-std::string fish_word(std::string_view text) { return "'" + backslashed(text, "'") + "'"; }
+std::string fish_quoted(std::string_view text) { return "'" + backslash_escaped(text, "'") + "'"; }
 
 void write_fish_flags(std::ostream& out, const std::string& condition, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags) {
-    out << "complete -c waybill -n " << fish_word(condition) << " -l " << flag.name << " -d " << fish_word(flag.text);
-    if (!flag.value.empty()) out << (names_file(flag) ? " -rF" : " -x");
-    if (!flag.choices.empty()) out << " -a " << fish_word(choice_words(flag));
+    out << "complete -c waybill -n " << fish_quoted(condition) << " -l " << flag.name << " -d "
+        << fish_quoted(flag.text);
+    if (!flag.value.empty()) out << (takes_file_path(flag) ? " -rF" : " -x");
+    if (!flag.choices.empty()) out << " -a " << fish_quoted(choice_words(flag));
     out << "\n";
   }
 }
@@ -110,40 +111,40 @@ void write_fish_flags(std::ostream& out, const std::string& condition, const std
 
 void write_bash_completion(std::ostream& out, const Completions& all) {
   std::string names = "help";
-  out << kBashBegins;
+  out << kBashPrologue;
   write_bash_values(out, "*'", all.common);
-  for (const CompletedVerb& verb : all.verbs) {
+  for (const VerbCompletion& verb : all.verbs) {
     names += " " + verb.name;
     write_bash_values(out, "'" + verb.name, verb.flags);
     out << "    '" << verb.name << " '*) words='" << bash_flags(verb.flags) << bash_flags(all.common) << "' ;;\n";
   }
-  out << "    ' ' | 'help '*) words='" << names << "' ;;\n" << kBashEnds;
+  out << "    ' ' | 'help '*) words='" << names << "' ;;\n" << kBashEpilogue;
 }
 
 void write_zsh_completion(std::ostream& out, const Completions& all) {
-  out << kZshBegins << "  verbs=(\n      'help:describes a command'\n";
-  for (const CompletedVerb& verb : all.verbs) out << "      " << shell_word(verb.name + ":" + verb.summary) << "\n";
+  out << kZshPrologue << "  verbs=(\n      'help:describes a command'\n";
+  for (const VerbCompletion& verb : all.verbs) out << "      " << shell_word(verb.name + ":" + verb.summary) << "\n";
   out << "  )\n  flags=(\n";
   write_zsh_flags(out, all.common);
   out << "  )\n  case $words[2] in\n";
-  for (const CompletedVerb& verb : all.verbs) {
+  for (const VerbCompletion& verb : all.verbs) {
     out << "    " << verb.name << ") flags+=(\n";
     write_zsh_flags(out, verb.flags);
     // An empty list: beside a bare message zsh would show a flag, but not insert it.
     out << "      '*:argument:" << (verb.takes_files ? "_files" : "()") << "') ;;\n";
   }
-  out << kZshEnds;
+  out << kZshEpilogue;
 }
 
 void write_fish_completion(std::ostream& out, const Completions& all) {
   const std::string wants_verb = R"(__waybill_verb "" help)";
-  out << kFishBegins;
+  out << kFishPrologue;
   write_fish_flags(out, "not " + wants_verb, all.common);
-  for (const CompletedVerb& verb : all.verbs) {
+  for (const VerbCompletion& verb : all.verbs) {
     const std::string has_verb = "__waybill_verb " + verb.name;
-    out << "complete -c waybill -n " << fish_word(wants_verb) << " -a " << verb.name << " -d "
-        << fish_word(verb.summary) << "\n";
-    if (verb.takes_files) out << "complete -c waybill -n " << fish_word(has_verb) << " -F\n";
+    out << "complete -c waybill -n " << fish_quoted(wants_verb) << " -a " << verb.name << " -d "
+        << fish_quoted(verb.summary) << "\n";
+    if (verb.takes_files) out << "complete -c waybill -n " << fish_quoted(has_verb) << " -F\n";
     write_fish_flags(out, has_verb, verb.flags);
   }
 }

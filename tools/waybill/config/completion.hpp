@@ -9,7 +9,7 @@
 
 namespace waybill::cli {
 
-struct CompletedVerb {
+struct VerbCompletion {
   std::string name;
   std::string summary;
   std::vector<OptionHelp> flags{};
@@ -17,7 +17,7 @@ struct CompletedVerb {
 };
 
 struct Completions {
-  std::vector<CompletedVerb> verbs;
+  std::vector<VerbCompletion> verbs;
   std::vector<OptionHelp> common;
 };
 

@@ -42,14 +42,14 @@ constexpr std::string_view kStoreSection = "store";
 constexpr std::string_view kRetryKey = "retry";
 
 /// These keys begin lists of sections, but with a plain value they may be the keys of flags.
-bool is_list_key(std::string_view key) {
+bool is_array_of_tables_key(std::string_view key) {
   return key == kStoreSection || key == kSubscriptionSection || key == kSourceSection;
 }
 
 /// Returns the sections that `owner` lists under that key, or nullptr.
-const toml::array* sections_at(const toml::table& owner, std::string_view key) {
+const toml::array* array_of_tables_at(const toml::table& owner, std::string_view key) {
   const toml::node* node = owner.get(key);
-  return is_list_key(key) && node != nullptr && node->is_array_of_tables() ? node->as_array() : nullptr;
+  return is_array_of_tables_key(key) && node != nullptr && node->is_array_of_tables() ? node->as_array() : nullptr;
 }
 
 /// A store's name is a label of metrics and a word of commands, so it must not look like a URL or a flag.
@@ -60,7 +60,7 @@ bool is_store_name(std::string_view name) {
 
 class ConfigFile {
  public:
-  ConfigFile(std::string path, std::span<const VerbNames> known, const IsNeeded& is_needed, CommonOptions& common)
+  ConfigFile(std::string path, std::span<const VerbNames> known, const IsKeyNeeded& is_needed, CommonOptions& common)
       : path_(std::move(path)), known_verbs_(known), root_(parse_toml(read_settings(path_, "--config"), path_)) {
     expand_variables(root_, path_, is_needed, common);
   }
@@ -75,27 +75,29 @@ class ConfigFile {
   [[nodiscard]] ConfiguredSubscriptions read_subscriptions() const;
 
  private:
-  [[nodiscard]] std::string place_of(const toml::node& node) const {
+  [[nodiscard]] std::string file_and_line_of(const toml::node& node) const {
     return path_ + ":" + std::to_string(node.source().begin.line);
   }
   [[noreturn]] void fail(const toml::node& node, const std::string& what) const {
-    throw ConfigError(place_of(node) + ": " + what);
+    throw ConfigError(file_and_line_of(node) + ": " + what);
   }
   /// Runs `read`, and puts the node's place and `prefix` in front of its ConfigError.
-  void at(const toml::node& node, const std::string& prefix, const std::function<void()>& read) const try {
+  void with_error_location(const toml::node& node, const std::string& prefix, const std::function<void()>& read) const
+      try {
     read();
   } catch (const ConfigError& error) {
-    std::rethrow_exception(detail::prefixed(place_of(node) + ": " + prefix, error));
+    std::rethrow_exception(detail::with_message_prefix(file_and_line_of(node) + ": " + prefix, error));
   }
   [[noreturn]] void fail_unknown(const toml::node& node, const std::string& what, std::string_view name,
                                  const std::vector<std::string>& candidates) const;
-  void check_table(const toml::table& table, const std::string& place, const std::vector<std::string>& names) const;
+  void check_table_keys(const toml::table& table, const std::string& place,
+                        const std::vector<std::string>& names) const;
   [[nodiscard]] std::vector<std::string> values(const toml::node& node) const;
   [[nodiscard]] std::string value(const toml::node& node) const;
   /// Returns the value of a key that takes one. The waits of `retry` may be a list.
-  [[nodiscard]] std::string setting(std::string_view key, const toml::node& node) const;
+  [[nodiscard]] std::string single_value_of(std::string_view key, const toml::node& node) const;
   [[nodiscard]] const toml::table& section(const toml::node& node) const;
-  [[nodiscard]] std::map<std::string, std::string> pairs(const toml::node* node) const;
+  [[nodiscard]] std::map<std::string, std::string> column_map(const toml::node* node) const;
   void read_status(const toml::node& node, StatusValues& status) const;
   [[nodiscard]] RouteOptions read_route(const toml::table& table) const;
   [[nodiscard]] ListedStore read_store(const toml::table& table) const;
@@ -117,8 +119,8 @@ void ConfigFile::fail_unknown(const toml::node& node, const std::string& what, s
   fail(node, "unknown " + what + " '" + std::string{name} + "'" + (meant.empty() ? "" : "; " + meant));
 }
 
-void ConfigFile::check_table(const toml::table& table, const std::string& place,
-                             const std::vector<std::string>& names) const {
+void ConfigFile::check_table_keys(const toml::table& table, const std::string& place,
+                                  const std::vector<std::string>& names) const {
   for (const auto& [key, node] : table)
     if (std::find(names.begin(), names.end(), key.str()) == names.end())
       fail_unknown(node, "key in " + place, key.str(), names);
@@ -134,14 +136,14 @@ void ConfigFile::check_names() const {
   }
   for (const auto& [key, node] : root_) {
     if (key.str() == kTableSection || key.str() == kRouteSection) continue;  // These are checked when they are read.
-    if (sections_at(root_, key.str()) != nullptr) continue;
-    if (const std::string name{key.str()}; is_list_key(name) && node.is_table())
+    if (array_of_tables_at(root_, key.str()) != nullptr) continue;
+    if (const std::string name{key.str()}; is_array_of_tables_key(name) && node.is_table())
       fail(node, std::string{name}.append("s are listed as [[").append(name).append("]], with two brackets"));
     if (const toml::table* table = node.as_table()) {
       const auto index = static_cast<std::size_t>(std::find(verbs.begin(), verbs.end(), key.str()) - verbs.begin());
       if (index == verbs.size()) fail_unknown(node, "table", key.str(), verbs);
       if (known_verbs_[index].options.empty()) continue;  // This build leaves the verb out.
-      check_table(*table, "[" + verbs[index] + "]", known_verbs_[index].options);
+      check_table_keys(*table, "[" + verbs[index] + "]", known_verbs_[index].options);
     } else if (std::find(everywhere.begin(), everywhere.end(), key.str()) == everywhere.end()) {
       fail_unknown(node, "key", key.str(), everywhere);
     }
@@ -161,7 +163,7 @@ std::string ConfigFile::value(const toml::node& node) const {
                              : "a value must be a text, a number, true or false, or a list of them");
 }
 
-std::string ConfigFile::setting(std::string_view key, const toml::node& node) const {
+std::string ConfigFile::single_value_of(std::string_view key, const toml::node& node) const {
   if (key != kRetryKey) return value(node);
   std::string waits;
   for (const std::string& wait : values(node)) waits.append(waits.empty() ? "" : ",").append(wait);
@@ -183,11 +185,12 @@ void ConfigFile::apply_table_to_options(const toml::table* table, CLI::App& app)
   if (table == nullptr) return;
   for (const auto& [key, node] : *table) {
     if (node.is_table() ||
-        (table == &root_ && (key.str() == kRouteSection || sections_at(root_, key.str()) != nullptr)))
+        (table == &root_ && (key.str() == kRouteSection || array_of_tables_at(root_, key.str()) != nullptr)))
       continue;
     CLI::Option* option = app.get_option_no_throw("--" + std::string{key.str()});
-    if (option == nullptr || option->count() > 0 || (table == &root_ && !takes_shared_settings(*option))) continue;
-    give_values(*option, key == kRetryKey ? std::vector{setting(key, node)} : values(node), place_of(node));
+    if (option == nullptr || option->count() > 0 || (table == &root_ && !accepts_global_settings(*option))) continue;
+    set_option_values(*option, key == kRetryKey ? std::vector{single_value_of(key, node)} : values(node),
+                      file_and_line_of(node));
   }
 }
 
@@ -196,22 +199,22 @@ const toml::table& ConfigFile::section(const toml::node& node) const {
   fail(node, "this must be a section of its own, as [table.columns] is");
 }
 
-std::map<std::string, std::string> ConfigFile::pairs(const toml::node* node) const {
-  std::map<std::string, std::string> pairs;
-  if (node == nullptr) return pairs;
+std::map<std::string, std::string> ConfigFile::column_map(const toml::node* node) const {
+  std::map<std::string, std::string> column_map;
+  if (node == nullptr) return column_map;
   for (const auto& [key, inner] : section(*node)) {
     // TOML reads header.NAME without quotes as a table.
     if (key.str() == "header") {
       for (const auto& [name, one] : section(inner))
-        pairs.emplace(std::string(detail::kHeaderField).append(name.str()), value(one));
+        column_map.emplace(std::string(detail::kHeaderField).append(name.str()), value(one));
       continue;
     }
     const auto& names = detail::model_fields();
     if (!key.str().starts_with(detail::kHeaderField) && std::find(names.begin(), names.end(), key.str()) == names.end())
       fail_unknown(inner, "column of biz_outbox_event", key.str(), names);
-    pairs.emplace(key.str(), value(inner));
+    column_map.emplace(key.str(), value(inner));
   }
-  return pairs;
+  return column_map;
 }
 
 void ConfigFile::read_status(const toml::node& node, StatusValues& status) const {
@@ -240,9 +243,9 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
   const toml::node* node = owner.get(kTableSection);
   if (node == nullptr) return std::nullopt;
   const toml::table& table = section(*node);
-  check_table(table, "[table]",
-              {"name", "layout", "delivery_table", "filter", "order", "key", "time_zone", "existing", "columns",
-               "constants", "paths", "status"});
+  check_table_keys(table, "[table]",
+                   {"name", "layout", "delivery_table", "filter", "order", "key", "time_zone", "existing", "columns",
+                    "constants", "paths", "status"});
   TableModel model;
   const auto read = [&](std::string_view name, std::string& place) {
     if (const toml::node* given = table.get(name)) place = value(*given);
@@ -252,7 +255,7 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
   read("filter", model.filter);
   read("order", model.order);
   read("time_zone", model.time_zone);
-  model.columns = pairs(table.get("columns"));
+  model.columns = column_map(table.get("columns"));
   read("layout", model.layout);
   if (const toml::node* key = table.get("key")) model.key = values(*key);
   if (const toml::node* existing = table.get("existing")) {
@@ -260,10 +263,10 @@ std::optional<TableModel> ConfigFile::read_table(const toml::table& owner) const
     if (word.empty()) fail(*existing, R"(existing must be "deliver" or "skip")");
     model.skip_existing = word == "skip";
   }
-  model.paths = pairs(table.get("paths"));
-  model.constants = pairs(table.get("constants"));
+  model.paths = column_map(table.get("paths"));
+  model.constants = column_map(table.get("constants"));
   if (const toml::node* status = table.get("status")) read_status(*status, model.status);
-  at(*node, "", [&] { require_valid(model); });
+  with_error_location(*node, "", [&] { require_valid(model); });
   return model;
 }
 
@@ -301,14 +304,15 @@ RouteOptions ConfigFile::read_route(const toml::table& table) const {
   // `to` precedes its options.
   std::vector<std::string> names{"to", "match", "name", "workers", "max_age", kHeaderKey, kBearerTokenKey, kQueryKey};
   names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
-  check_table(table, "[[route]]", names);
+  check_table_keys(table, "[[route]]", names);
   if (!table.contains("to") || value(*table.get("to")).empty())
     fail(table, R"(a [[route]] needs a destination: to = "URL", such as to = "stdout:")");
   RouteOptions route;
   for (const std::string& key : names)
     if (const toml::node* node = table.get(key)) {
-      const std::vector<std::string> given = key == kHeaderKey ? values(*node) : std::vector{setting(key, *node)};
-      at(*node, key + ": ", [&] { set_route_key(route, key, given); });
+      const std::vector<std::string> given =
+          key == kHeaderKey ? values(*node) : std::vector{single_value_of(key, *node)};
+      with_error_location(*node, key + ": ", [&] { set_route_key(route, key, given); });
     }
   return route;
 }
@@ -328,12 +332,12 @@ std::vector<RouteOptions> ConfigFile::read_routes(const toml::table& owner) cons
 
 std::vector<ConfiguredSource> ConfigFile::read_sources(const toml::table& owner) const {
   std::vector<ConfiguredSource> sources;
-  const toml::array* list = sections_at(owner, kSourceSection);
+  const toml::array* list = array_of_tables_at(owner, kSourceSection);
   if (list == nullptr && &owner != &root_ && owner.contains(kSourceSection))
     fail(owner, "the sources of a store are listed as [[store.source]], with two brackets");
   if (list == nullptr) return sources;
   for (const toml::node& one : *list) {
-    check_table(*one.as_table(), "[[source]]", {"url", "table"});
+    check_table_keys(*one.as_table(), "[[source]]", {"url", "table"});
     const toml::node* url = one.as_table()->get("url");
     if (url == nullptr) fail(one, R"(a [[source]] has a URL, such as url = "nats://localhost/orders.>")");
     sources.push_back({value(*url), read_table(*one.as_table())});
@@ -342,14 +346,14 @@ std::vector<ConfiguredSource> ConfigFile::read_sources(const toml::table& owner)
 }
 
 ListedStore ConfigFile::read_store(const toml::table& table) const {
-  check_table(table, "[[store]]", {"name", "url", "route", "source", "table"});
+  check_table_keys(table, "[[store]]", {"name", "url", "route", "source", "table"});
   const toml::node* name = table.get("name");
   const toml::node* url = table.get("url");
   if (name == nullptr || url == nullptr)
     fail(table, R"(a [[store]] has a name and a URL, such as name = "eu" and url = "sqlite:eu.db")");
   ListedStore store{value(*name), value(*url), read_table(table), read_routes(table), read_sources(table)};
   if (!is_store_name(store.name)) fail(*name, "a store's name is 1 to 64 letters, digits and -._, and no - first");
-  at(*url, "", [&] {
+  with_error_location(*url, "", [&] {
     store.url = detail::as_store_url(store.url);
     (void)Url::parse(store.url);
   });
@@ -358,20 +362,21 @@ ListedStore ConfigFile::read_store(const toml::table& table) const {
 
 ConfiguredSubscriptions ConfigFile::read_subscriptions() const {
   ConfiguredSubscriptions all;
-  const toml::array* list = sections_at(root_, kSubscriptionSection);
+  const toml::array* list = array_of_tables_at(root_, kSubscriptionSection);
   if (list == nullptr) return all;
 #ifdef WAYBILL_WITH_SUBSCRIPTIONS
   for (const toml::node& one : *list) {
-    check_table(*one.as_table(), "[[subscription]]", subscription_keys());
+    check_table_keys(*one.as_table(), "[[subscription]]", subscription_keys());
     nlohmann::json fields;
     for (const auto& [key, inner] : *one.as_table()) {
       const auto number = inner.value_exact<std::int64_t>();
       fields[key.str()] = inner.is_array() && key != kRetryKey ? nlohmann::json(values(inner))
                           : number                             ? nlohmann::json(*number)
-                                                               : nlohmann::json(setting(key, inner));
+                                                               : nlohmann::json(single_value_of(key, inner));
     }
-    at(one, "",
-       [&] { all.emplace_back(read_subscription(fields), read_subscription_start(fields, SystemClock{}.now())); });
+    with_error_location(one, "", [&] {
+      all.emplace_back(read_subscription(fields), read_subscription_start(fields, SystemClock{}.now()));
+    });
     const std::string& name = all.back().first.name;
     if (std::any_of(all.begin(), all.end() - 1, [&](const auto& earlier) { return earlier.first.name == name; }))
       fail(one, "two subscriptions are named '" + name + "'");
@@ -384,7 +389,7 @@ ConfiguredSubscriptions ConfigFile::read_subscriptions() const {
 
 std::vector<ListedStore> ConfigFile::read_stores() const {
   std::vector<ListedStore> stores;
-  const toml::array* list = sections_at(root_, kStoreSection);
+  const toml::array* list = array_of_tables_at(root_, kStoreSection);
   if (list == nullptr) return stores;
   for (const toml::node& one : *list) {
     if (stores.size() == kMostStores) fail(one, "a file lists " + std::to_string(kMostStores) + " stores at most");
@@ -403,7 +408,7 @@ std::vector<ListedStore> ConfigFile::read_stores() const {
 /// Returns whether this verb uses the key. An operator's shell lacks the variables with the service's secrets, so an
 /// unset one must not fail a verb that has no need of it. A verb that only names routes falls back on those in the
 /// store.
-bool needs_key(const Verb& verb, const CLI::App& app, std::string_view section, std::string_view key) {
+bool verb_needs_key(const Verb& verb, const CLI::App& app, std::string_view section, std::string_view key) {
   const bool delivers = verb.name == "relay" || verb.name == "serve";
   const bool is_of_store = section.empty() || section == kStoreSection;
   if (!is_of_store && section != verb.name && section != verb.also_table) return false;
@@ -426,7 +431,7 @@ std::vector<std::string> option_names(const CLI::App& app) {
 
 void apply_config(const std::string& path, const Verb& verb, std::span<const VerbNames> known, CLI::App& app,
                   CommonOptions& common) {
-  const ConfigFile file{path, known, std::bind_front(needs_key, std::cref(verb), std::cref(app)), common};
+  const ConfigFile file{path, known, std::bind_front(verb_needs_key, std::cref(verb), std::cref(app)), common};
   file.check_names();
   const CLI::Option* to = app.get_option_no_throw("--to");
   const bool to_given = to != nullptr && to->count() > 0;

@@ -34,7 +34,7 @@ bool is_reserved_variable(std::string_view name) {
 }
 
 /// An empty variable counts as unset: that is what compose makes of ${UNSET}.
-std::map<std::string, std::string> given_variables() {
+std::map<std::string, std::string> read_waybill_variables() {
   std::map<std::string, std::string> given;
   for (char** entry = environ; *entry != nullptr; ++entry) {
     std::string_view text = *entry;
@@ -48,31 +48,31 @@ std::map<std::string, std::string> given_variables() {
   return given;
 }
 
-std::string as_variable(std::string name) {
+std::string to_variable_name(std::string name) {
   for (char& c : name) c = c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   return name;
 }
 
 /// Returns the names in order of precedence. A name without a verb sets up a service: it must not narrow the `list` or
 /// widen the `cancel` that somebody runs in the same container.
-std::vector<std::string> variables_of(const Verb& verb, const CLI::Option& option) {
+std::vector<std::string> variable_names_of(const Verb& verb, const CLI::Option& option) {
   const bool is_service = verb.name == "relay" || verb.name == "work" || verb.name == "serve" || verb.name == "consume";
   std::vector<std::string> names;
   for (const std::string& flag : option.get_lnames()) {
     if (flag == "help") continue;
-    names.push_back(as_variable(std::string{verb.name} + "-" + flag));
-    if ((is_service && takes_shared_settings(option)) || option.get_group() == kCommonGroup || flag == "to" ||
+    names.push_back(to_variable_name(std::string{verb.name} + "-" + flag));
+    if ((is_service && accepts_global_settings(option)) || option.get_group() == kCommonGroup || flag == "to" ||
         flag == "otlp")
-      names.push_back(as_variable(flag));
-    if (!verb.also_table.empty()) names.push_back(as_variable(std::string{verb.also_table} + "-" + flag));
+      names.push_back(to_variable_name(flag));
+    if (!verb.also_table.empty()) names.push_back(to_variable_name(std::string{verb.also_table} + "-" + flag));
   }
   return names;
 }
 
-std::vector<std::string> variables_of(const Verb& verb, const CLI::App& app) {
+std::vector<std::string> variable_names_of(const Verb& verb, const CLI::App& app) {
   std::vector<std::string> names;
   for (const CLI::Option* option : app.get_options())
-    for (const std::string& name : variables_of(verb, *option)) names.push_back(name);
+    for (const std::string& name : variable_names_of(verb, *option)) names.push_back(name);
   return names;
 }
 
@@ -84,10 +84,10 @@ std::vector<std::string> values_in_variable(std::string_view text) {
   return values;
 }
 
-bool some_verb_reads(const std::string& name) {
+bool is_read_by_any_verb(const std::string& name) {
   const std::vector<VerbApp> verbs = all_verbs();
   return std::any_of(verbs.begin(), verbs.end(), [&](const VerbApp& one) {
-    const std::vector<std::string> names = variables_of(*one.verb, *one.app);
+    const std::vector<std::string> names = variable_names_of(*one.verb, *one.app);
     return std::find(names.begin(), names.end(), name) != names.end();
   });
 }
@@ -95,20 +95,20 @@ bool some_verb_reads(const std::string& name) {
 }  // namespace
 
 void apply_environment(const Verb& verb, CLI::App& app, CommonOptions& common) {
-  const std::map<std::string, std::string> given = given_variables();
+  const std::map<std::string, std::string> given = read_waybill_variables();
   if (given.empty()) return;
   const std::string prefix{kVariablePrefix};
   for (CLI::Option* option : app.get_options())
-    for (const std::string& name : variables_of(verb, *option)) {
+    for (const std::string& name : variable_names_of(verb, *option)) {
       if (option->count() > 0 || !given.contains(name)) continue;
-      give_values(*option, values_in_variable(given.at(name)), prefix + name);
+      set_option_values(*option, values_in_variable(given.at(name)), prefix + name);
       if (option->check_lname("store")) common.store_variable = prefix + name;
     }
   // Unlike a key of the file, an unknown name is no error: the environment is not ours alone.
-  const std::vector<std::string> known = variables_of(verb, app);
+  const std::vector<std::string> known = variable_names_of(verb, app);
   for (const auto& [name, value] : given) {
     const std::string near = nearest_name(name, known);
-    if (!near.empty() && near != name && !some_verb_reads(name))
+    if (!near.empty() && near != name && !is_read_by_any_verb(name))
       common.warnings.push_back(prefix + name + " is not a setting; did you mean " + prefix + near + "?");
   }
 }

@@ -12,7 +12,7 @@ namespace waybill::cli {
 namespace {
 
 /// `--topic "$UNSET"` must not widen a `cancel` to every topic.
-std::string not_empty(const std::string& text) { return text.empty() ? "must not be empty" : ""; }
+std::string check_not_empty(const std::string& text) { return text.empty() ? "must not be empty" : ""; }
 
 std::string check_statuses(const std::string& text) {
   try {
@@ -34,12 +34,12 @@ bool FilterOptions::any() const {
   const auto selects = [](const auto& one) {
     return !one.second.empty() && one.first != "subscription" && one.first != "deliveries";
   };
-  return std::any_of(texts.begin(), texts.end(), selects) || !statuses.empty() || older_than > Duration{0} ||
-         min_retries > 0;
+  return std::any_of(values_by_parameter.begin(), values_by_parameter.end(), selects) || !statuses.empty() ||
+         older_than > Duration{0} || min_retries > 0;
 }
 
 Search FilterOptions::search(IEventRepository& store) const {
-  Parameters given(texts.begin(), texts.end());
+  Parameters given(values_by_parameter.begin(), values_by_parameter.end());
   std::erase_if(given, [](const auto& one) { return one.second.empty(); });
   for (const std::string& status : statuses) given.emplace_back("status", status);
   if (min_retries > 0) given.emplace_back("min_retry_count", std::to_string(min_retries));
@@ -51,10 +51,10 @@ Search FilterOptions::search(IEventRepository& store) const {
   return search;
 }
 
-void FilterOptions::advise(const Session& session, const std::string& verb) const {
+void FilterOptions::suggest_like_flag(const Session& session, const std::string& verb) const {
   for (const SearchTerm& term : search_terms())
-    if (!session.common.json && texts.contains(term.parameter + std::string{"_like"}) &&
-        !texts.at(term.parameter).empty())
+    if (!session.common.json && values_by_parameter.contains(term.parameter + std::string{"_like"}) &&
+        !values_by_parameter.at(term.parameter).empty())
       return session.tell(verb + ": " + term.flag + " takes one exact value; " + term.flag +
                           "-like takes prefixes, globs and lists in any letter case");
 }
@@ -62,7 +62,7 @@ void FilterOptions::advise(const Session& session, const std::string& verb) cons
 void add_filter_options(CLI::App& app, FilterOptions& options) {
   const std::string group = "Which events (all conditions must hold)";
   for (const SearchTerm& term : search_terms()) {
-    std::string& text = options.texts[term.parameter];
+    std::string& text = options.values_by_parameter[term.parameter];
     const std::string_view type = term.type;
     if (type.starts_with("STATUS"))
       add_list(app, term.flag, options.statuses, term.help)->type_name(term.type)->check(check_statuses)->group(group);
@@ -71,7 +71,7 @@ void add_filter_options(CLI::App& app, FilterOptions& options) {
     else if (type == "TIME")
       add_time(app, term.flag, text, term.help)->group(group);
     else if (kWithSubscriptions || std::string_view{term.parameter} != "subscription")
-      app.add_option(term.flag, text, term.help)->type_name(term.type)->check(not_empty)->group(group);
+      app.add_option(term.flag, text, term.help)->type_name(term.type)->check(check_not_empty)->group(group);
   }
   add_duration(app, "--older-than", options.older_than, "created longer ago than this; 0s: any age")->group(group);
 }

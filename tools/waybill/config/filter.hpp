@@ -15,7 +15,8 @@ namespace waybill::cli {
 class Session;
 
 struct FilterOptions {
-  std::map<std::string, std::string> texts{};  ///< The keys are parameters of search_terms(). Empty means not given.
+  std::map<std::string, std::string>
+      values_by_parameter{};  ///< The keys are parameters of search_terms(). Empty means not given.
   std::vector<std::string> statuses{};
   Duration older_than{0};
   std::size_t min_retries{0};
@@ -25,7 +26,7 @@ struct FilterOptions {
   /// Throws ConfigError as make_search() does.
   [[nodiscard]] Search search(IEventRepository& store) const;
   /// Call it when no event was found. It suggests a pattern in place of an exact value.
-  void advise(const Session& session, const std::string& verb) const;
+  void suggest_like_flag(const Session& session, const std::string& verb) const;
 };
 
 void add_filter_options(CLI::App& app, FilterOptions& options);

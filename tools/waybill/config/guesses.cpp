@@ -16,17 +16,17 @@ namespace waybill::cli {
 namespace {
 
 #ifdef WAYBILL_SMALL
-constexpr bool kGuesses = false;
+constexpr bool kWithHints = false;
 #else
-constexpr bool kGuesses = true;
+constexpr bool kWithHints = true;
 #endif
 
-struct Guess {
+struct Hint {
   std::string_view words;  ///< They are written as `a|b`.
-  std::string_view meant;
+  std::string_view suggestion;
 };
 
-constexpr auto kVerbGuesses = std::to_array<Guess>({
+constexpr auto kVerbHints = std::to_array<Hint>({
     {"ls|events|find|search|query|tail", "did you mean 'list'?"},
     {"get|describe|inspect|explain|why", "did you mean 'show'?"},
     {"run|start|deliver|daemon|worker", "did you mean 'relay'?"},
@@ -46,7 +46,7 @@ constexpr auto kVerbGuesses = std::to_array<Guess>({
 });
 
 /// A guess counts only where the verb has the flag.
-constexpr auto kFlagGuesses = std::to_array<Guess>({
+constexpr auto kFlagHints = std::to_array<Hint>({
     {"s|d|db|database|database-url|dsn|url", "store"},
     {"t|dest|destination|target|sink|url|endpoint|webhook", "to"},
     {"f|file|conf|cfg", "config"},
@@ -63,13 +63,13 @@ constexpr auto kFlagGuesses = std::to_array<Guess>({
     {"y|yes|overwrite", "force"},
 });
 
-constexpr auto kSettingGuesses = std::to_array<Guess>({
+constexpr auto kSettingHints = std::to_array<Hint>({
     {"max-attempts|attempts|retries|max-retries|max-retry-count|max-tries",
      "an event's own max_retry_count says how often it is tried, and --retry how long each wait is"},
     {"rate|rate-limit", R"(a rate belongs to a [[route]] of --config, as in rate = "100/s")"},
 });
 
-constexpr auto kSchemeGuesses = std::to_array<Guess>({
+constexpr auto kSchemeHints = std::to_array<Hint>({
     {"rabbitmq|rabbit", "RabbitMQ is amqp://HOST/VHOST, or amqps:// with TLS"},
     {"rabbitmqs", "RabbitMQ with TLS is amqps://HOST/VHOST"},
     {"kafkas|kafka+ssl|redpanda|plaintext", "Kafka is kafka://HOST/TOPIC, with ?tls=yes for TLS"},
@@ -87,9 +87,9 @@ constexpr std::string_view kStatusWords =
 
 bool is_one_of(std::string_view word, std::string_view words) { return !detail::find_choice(word, words).empty(); }
 
-std::string find_guess(std::string_view word, std::span<const Guess> guesses) {
-  for (const Guess& guess : guesses)
-    if (is_one_of(word, guess.words)) return std::string{guess.meant};
+std::string find_hint(std::string_view word, std::span<const Hint> guesses) {
+  for (const Hint& guess : guesses)
+    if (is_one_of(word, guess.words)) return std::string{guess.suggestion};
   return {};
 }
 
@@ -118,29 +118,30 @@ bool has_url_option(const Registry& registry, std::string_view name) {
   return false;
 }
 
-std::string guess_for_setting(std::string_view name) {
-  if (std::string meant = find_guess(with_word_separator('-', name), kSettingGuesses); !meant.empty()) return meant;
+std::string hint_for_setting(std::string_view name) {
+  if (std::string suggestion = find_hint(with_word_separator('-', name), kSettingHints); !suggestion.empty())
+    return suggestion;
   return is_route_key(name) ? with_word_separator('_', name) + " is a key of a [[route]] in --config" : "";
 }
 
 }  // namespace
 
-std::string guess_for_verb(std::string_view word) { return kGuesses ? find_guess(word, kVerbGuesses) : ""; }
+std::string guess_for_verb(std::string_view word) { return kWithHints ? find_hint(word, kVerbHints) : ""; }
 
 std::string guess_for_flag(std::string_view name, const CLI::App& app) {
-  if constexpr (!kGuesses) return {};
-  for (const Guess& guess : kFlagGuesses)
-    if (is_one_of(name, guess.words) && flag_of(app, guess.meant) != nullptr)
-      return "did you mean '--" + std::string{guess.meant} + "'?";
+  if constexpr (!kWithHints) return {};
+  for (const Hint& guess : kFlagHints)
+    if (is_one_of(name, guess.words) && flag_of(app, guess.suggestion) != nullptr)
+      return "did you mean '--" + std::string{guess.suggestion} + "'?";
   if (is_one_of(name, "o|out|output|format"))
     return "results go to standard output: --json prints them as JSON, and > FILE keeps them";
   if (is_one_of(name, "v|verbose|debug")) return "--log-level debug tells more";
   if (name == "version") return "`waybill version` prints it";
-  return flag_of(app, "retry") == nullptr ? "" : guess_for_setting(name);
+  return flag_of(app, "retry") == nullptr ? "" : hint_for_setting(name);
 }
 
 std::string guess_for_url_option(std::string_view name) {
-  if constexpr (!kGuesses) return {};
+  if constexpr (!kWithHints) return {};
   const std::string option = name == "timezone" ? "time_zone" : with_word_separator('_', name);
   const Session session;
   const bool of_store = has_url_option(session.stores, option);
@@ -151,7 +152,7 @@ std::string guess_for_url_option(std::string_view name) {
 }
 
 std::string guess_for_key(std::string_view key) {
-  if constexpr (!kGuesses) return {};
+  if constexpr (!kWithHints) return {};
   const std::string flag = with_word_separator('-', key);
   for (const VerbApp& one : all_verbs()) {
     const CLI::Option* option = one.verb->name == "relay" ? flag_of(*one.app, flag) : nullptr;
@@ -161,12 +162,12 @@ std::string guess_for_key(std::string_view key) {
     return flag + (is_for_all_verbs ? " belongs at the top of the file, above the first section"
                                     : " belongs in [relay], and holds for all routes");
   }
-  const std::string meant = guess_for_setting(key);
-  return meant.empty() ? guess_for_url_option(key) : meant;
+  const std::string suggestion = hint_for_setting(key);
+  return suggestion.empty() ? guess_for_url_option(key) : suggestion;
 }
 
 std::string guess_for_argument(const std::string& word, const CLI::App& app) {
-  if constexpr (!kGuesses) return {};
+  if constexpr (!kWithHints) return {};
   const auto with = [](const char* flag, const std::string& value) {
     return std::string{"did you mean "} + flag + " " + shell_word(redact_url(value)) + "?";
   };
@@ -182,12 +183,12 @@ std::string guess_for_argument(const std::string& word, const CLI::App& app) {
 }
 
 std::string guess_for_scheme(std::string_view scheme) {
-  if constexpr (!kGuesses) return {};
-  return find_guess(scheme, kSchemeGuesses);
+  if constexpr (!kWithHints) return {};
+  return find_hint(scheme, kSchemeHints);
 }
 
-std::string guess_for_event(const std::string& number, IEventRepository& store, std::string_view verb) {
-  if constexpr (!kGuesses) return {};
+std::string hint_for_unknown_event(const std::string& number, IEventRepository& store, std::string_view verb) {
+  if constexpr (!kWithHints) return {};
   const std::optional<std::uint64_t> id = detail::parse_number<std::uint64_t>(number);
   if ((!id && !is_one_of(number, kStatusWords)) || store.find(number)) return {};
   if (!id) return "did you mean `waybill " + std::string{verb} + " --status " + number + "`?";

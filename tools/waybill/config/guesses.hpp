@@ -24,6 +24,7 @@ namespace waybill::cli {
 [[nodiscard]] std::string guess_for_scheme(std::string_view scheme);
 /// Takes what was given as an event's number, and may be an id or a status. `verb` is the one to be named with
 /// --status. Throws StorageError.
-[[nodiscard]] std::string guess_for_event(const std::string& number, IEventRepository& store, std::string_view verb);
+[[nodiscard]] std::string hint_for_unknown_event(const std::string& number, IEventRepository& store,
+                                                 std::string_view verb);
 
 }  // namespace waybill::cli

@@ -30,11 +30,12 @@ OptionHelp describe_option(const CLI::Option& option) {
   const auto lacks = [&](std::string_view word) { return help.text.find(word) == std::string::npos; };
   const auto choices = detail::split_at('|', help.choices);
   if (std::any_of(choices.begin(), choices.end(), lacks))
-    help.text.insert(std::min(help.text.find("; default"), help.text.size()), " (" + in_words(help.choices) + ")");
-  if (help.repeats && !is_operand && lacks("repeat")) help.text += "; may be repeated";
+    help.text.insert(std::min(help.text.find("; default"), help.text.size()),
+                     " (" + choices_as_phrase(help.choices) + ")");
+  if (help.is_repeatable && !is_operand && lacks("repeat")) help.text += "; may be repeated";
   std::set<std::string> excluded;
   for (const CLI::Option* other : option.get_excludes()) excluded.insert(other->get_name());
-  if (!excluded.empty()) help.text += "; not with " + in_words(CLI::detail::join(excluded, "|"));
+  if (!excluded.empty()) help.text += "; not with " + choices_as_phrase(CLI::detail::join(excluded, "|"));
   if (!type.empty() && !option.get_default_str().empty()) help.text += "; default: " + option.get_default_str();
   return help;
 }
@@ -73,7 +74,7 @@ std::string help_text(const CLI::App& app) {
       const OptionHelp help = describe_option(*option);
       if (help.group != group || option->get_group().empty()) continue;
       entries += std::exchange(heading, {}) + help_entry(help.usage, help.text, 28);
-      const std::string operand = help.value + (help.repeats ? "..." : "");
+      const std::string operand = help.value + (help.is_repeatable ? "..." : "");
       if (help.name.empty()) text += option->get_required() ? " " + operand : " [" + operand + "]";
     }
   }

@@ -14,7 +14,7 @@ struct OptionHelp {
   std::string usage;    ///< How it is written, such as `--order ORDER`.
   std::string text;     ///< What it does, with its choices and its default.
   std::string group;
-  bool repeats{false};
+  bool is_repeatable{false};
 };
 
 /// Returns the verb's own options, or those that all verbs have.

@@ -33,8 +33,8 @@ RouteOptions parse_route(std::string_view text, const TransportRegistry& transpo
   return {RoutePattern::parse(text.substr(0, equals)), std::string{text.substr(equals + 1)}};
 }
 
-void add_upkeep_time(CLI::App& app, const std::string& name, std::optional<Duration>& target, const std::string& help,
-                     std::optional<Duration> never = {}) {
+void add_duration_or_never(CLI::App& app, const std::string& name, std::optional<Duration>& target,
+                           const std::string& help, std::optional<Duration> never = {}) {
   const auto read = [&target, name, never](const std::string& text) {
     const bool is_never = !detail::find_choice(text, "never").empty();
     target = is_never ? never : parse_duration(text);
@@ -47,20 +47,20 @@ void add_upkeep_time(CLI::App& app, const std::string& name, std::optional<Durat
 
 }  // namespace
 
-std::vector<RouteOptions> given_routes(const std::vector<std::string>& to, const TransportRegistry& transports) {
+std::vector<RouteOptions> parse_route_flags(const std::vector<std::string>& to, const TransportRegistry& transports) {
   std::vector<RouteOptions> routes;
   for (const std::string& text : to) routes.push_back(parse_route(text, transports));
   return routes;
 }
 
-std::vector<RouteOptions> chosen_routes(const std::vector<std::string>& to, const Session& session) {
+std::vector<RouteOptions> effective_routes(const std::vector<std::string>& to, const Session& session) {
   std::vector<RouteOptions> routes =
-      to.empty() || session.common.has_own_routes ? session.common.routes : given_routes(to, session.transports);
+      to.empty() || session.common.has_own_routes ? session.common.routes : parse_route_flags(to, session.transports);
   arrange_routes(routes, connectors_of(session.transports).check_url);
   return routes;
 }
 
-std::vector<std::string> named_rules(const CLI::App& app) {
+std::vector<std::string> rules_set_by_flags(const CLI::App& app) {
   std::vector<std::string> names;
   for (const RuleSpec& rule : rule_specs())
     if (const CLI::Option* flag = app.get_option_no_throw("--" + std::string{rule.name});
@@ -74,14 +74,15 @@ std::vector<std::string> named_rules(const CLI::App& app) {
 }
 
 void add_maintenance_options(CLI::App& app, MaintenanceOptions& options) {
-  add_upkeep_time(app, "--archive-after", options.retention.archive_after,
-                  "move events to the archive this long after they have finished; default: never");
-  add_upkeep_time(app, "--purge-after", options.retention.purge_after,
-                  "delete events this long after they have finished, archived or not; default: never");
-  add_upkeep_time(app, "--upkeep-every", options.every,
-                  "how often to archive, purge and update the daily counts, or never; default: a tenth of the shorter "
-                  "of --archive-after and --purge-after, within 1s..10m",
-                  Duration{0});
+  add_duration_or_never(app, "--archive-after", options.retention.archive_after,
+                        "move events to the archive this long after they have finished; default: never");
+  add_duration_or_never(app, "--purge-after", options.retention.purge_after,
+                        "delete events this long after they have finished, archived or not; default: never");
+  add_duration_or_never(
+      app, "--upkeep-every", options.every,
+      "how often to archive, purge and update the daily counts, or never; default: a tenth of the shorter "
+      "of --archive-after and --purge-after, within 1s..10m",
+      Duration{0});
 }
 
 }  // namespace waybill::cli

@@ -13,12 +13,12 @@
 namespace waybill::cli {
 namespace {
 
-ChosenSource choose_source(const ConfiguredSource& given, const BrokerSourceOptions& options) {
+ResolvedSource resolve_source(const ConfiguredSource& given, const BrokerSourceOptions& options) {
   const Url url = Url::parse(given.url);
-  ChosenSource chosen{source_name(url), options};
+  ResolvedSource chosen{source_name(url), options};
   chosen.options.url = given.url;
-  if (names_log(given.url)) {
-    if constexpr (kWithLog) chosen.log = open_log(given.url, given.table);
+  if (is_change_log_url(given.url)) {
+    if constexpr (kWithChangeLog) chosen.log = open_log(given.url, given.table);
     if (!chosen.log) throw ConfigError("this build can't follow a database's log; build with -DWAYBILL_WITH_LOG=ON");
     chosen.name = chosen.log->settings().name;
   } else if (given.table) {
@@ -29,42 +29,42 @@ ChosenSource choose_source(const ConfiguredSource& given, const BrokerSourceOpti
 
 }  // namespace
 
-bool names_log(std::string_view url) {
+bool is_change_log_url(std::string_view url) {
   const std::string_view scheme = url.substr(0, url.find(':'));
   return scheme == "mysql" || scheme == "mariadb" || scheme == "postgres" || scheme == "postgresql";
 }
 
-Source ChosenSource::source() const {
-  if constexpr (kWithLog)
+Source ResolvedSource::source() const {
+  if constexpr (kWithChangeLog)
     if (log) return log_source(log, options);
   return broker_source(options);
 }
 
-RereadResult ChosenSource::reread(const SourceContext& context, const std::function<bool()>& goes_on) const {
-  if constexpr (kWithLog)
+RereadResult ResolvedSource::reread(const SourceContext& context, const std::function<bool()>& goes_on) const {
+  if constexpr (kWithChangeLog)
     if (log) return reread_rows(log, options, context, goes_on);
   return reread_messages(options, context, goes_on);
 }
 
-std::vector<ChosenSource> chosen_sources(const Session& store, std::span<const std::string> urls,
-                                         const BrokerSourceOptions& options,
-                                         const std::function<void(const ChosenSource&)>& check) {
+std::vector<ResolvedSource> resolve_sources(const Session& store, std::span<const std::string> urls,
+                                            const BrokerSourceOptions& options,
+                                            const std::function<void(const ResolvedSource&)>& check) {
   std::vector<ConfiguredSource> given;
   for (const std::string& url : urls) given.push_back({url});
-  std::vector<ChosenSource> all;
+  std::vector<ResolvedSource> all;
   for (const ConfiguredSource& one : urls.empty() ? store.common.sources : given) {
     try {
-      ChosenSource chosen = choose_source(one, options);
+      ResolvedSource chosen = resolve_source(one, options);
       if (check) check(chosen);
       // The name is the key of a source's stored place and of its metrics.
-      if (std::any_of(all.begin(), all.end(), [&](const ChosenSource& other) { return other.name == chosen.name; }))
+      if (std::any_of(all.begin(), all.end(), [&](const ResolvedSource& other) { return other.name == chosen.name; }))
         throw ConfigError(std::string{"it is listed twice; remove one, or give it another "} +
-                          (kWithLog && chosen.log ? "slot" : "group, queue or client_id"));
+                          (kWithChangeLog && chosen.log ? "slot" : "group, queue or client_id"));
       all.push_back(std::move(chosen));
     } catch (const ConfigError& error) {
       if (urls.size() == 1) throw;
       std::rethrow_exception(
-          detail::prefixed(store.common.log_prefix + "source '" + redact_url(one.url) + "': ", error));
+          detail::with_message_prefix(store.common.log_prefix + "source '" + redact_url(one.url) + "': ", error));
     }
   }
   return all;
@@ -74,7 +74,7 @@ std::vector<std::string> expected_sources(const Session& store) {
   std::vector<std::string> names;
   for (const ConfiguredSource& one : store.common.sources) {
     try {
-      if (one.url.find("${") == std::string::npos) names.push_back(choose_source(one, {}).name);
+      if (one.url.find("${") == std::string::npos) names.push_back(resolve_source(one, {}).name);
     } catch (const ConfigError&) {
       continue;  // The relay says what is wrong with it.
     }
@@ -85,7 +85,7 @@ std::vector<std::string> expected_sources(const Session& store) {
 std::vector<Source> sources_to_run(const Session& store, std::span<const std::string> urls,
                                    const BrokerSourceOptions& options) {
   std::vector<Source> sources;
-  (void)chosen_sources(store, urls, options, [&](const ChosenSource& one) { sources.push_back(one.source()); });
+  (void)resolve_sources(store, urls, options, [&](const ResolvedSource& one) { sources.push_back(one.source()); });
   return sources;
 }
 

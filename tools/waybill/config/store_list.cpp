@@ -7,7 +7,7 @@
 namespace waybill::cli {
 namespace {
 
-void take_store(CommonOptions& common, const ListedStore& store) {
+void apply_listed_store(CommonOptions& common, const ListedStore& store) {
   common.store = common.store_in_file = store.url;
   common.listed_as = store.name;
   if (store.table) common.table = store.table;
@@ -22,7 +22,7 @@ void choose_store(CommonOptions& common, bool to_given) {
   if (common.listed.empty() || common.store.empty()) return;
   for (const ListedStore& store : common.listed)
     if (common.store == store.name || common.store == store.url) {
-      take_store(common, store);
+      apply_listed_store(common, store);
       if (to_given) common.has_own_routes = false;
       break;
     }
@@ -43,7 +43,7 @@ std::vector<Session> store_sessions(const Session& session) {
   base.common.sources.clear();  // Several stores would each get a share of such a source's messages.
   for (const ListedStore& store : session.common.listed) {
     CommonOptions& common = sessions.emplace_back(base).common;
-    take_store(common, store);
+    apply_listed_store(common, store);
     common.served_as = store.name;
     common.log_prefix = "store " + store.name + ": ";
   }

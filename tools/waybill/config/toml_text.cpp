@@ -12,20 +12,20 @@
 namespace waybill::cli {
 namespace {
 
-constexpr const char* kBackslashCure =
+constexpr const char* kBackslashAdvice =
     R"(in double quotes a backslash begins an escape; put a path in single quotes, as in 'C:\data', or write \\)";
-constexpr const char* kListCure = R"(several values are written as a list, as in to = ["a", "b"])";
+constexpr const char* kListAdvice = R"(several values are written as a list, as in to = ["a", "b"])";
 
 /// The first pattern that matches the parser's description gives the cure.
-constexpr auto kTomlCures = std::to_array<std::pair<std::string_view, const char*>>({
+constexpr auto kAdviceByParseError = std::to_array<std::pair<std::string_view, const char*>>({
     {"*table header: cannot*", "this section is given twice; merge the two, or write each of a list like [[route]]"},
     {"*: cannot*", R"(this key is given twice; keep one, or make the values a list, as in to = ["a", "b"])"},
-    {"*escape sequence*", kBackslashCure},
-    {"*unicode scalar*", kBackslashCure},
+    {"*escape sequence*", kBackslashAdvice},
+    {"*unicode scalar*", kBackslashAdvice},
     {"*string:*", "a quote is not closed; close it on the same line"},
     {"*table header:*", "a section begins with a line such as [relay] or [[route]]"},
-    {"*array:*", kListCure},
-    {"*saw ','", kListCure},
+    {"*array:*", kListAdvice},
+    {"*saw ','", kListAdvice},
     {"*expected value*", "the key has no value; give it one, or remove the line"},
     {"*root table:*", "a line holds key = value, a [section], or a comment that begins with #"},
     {"*expected '='*", R"(a setting is written with an equals sign, as in order = "aggregate")"},
@@ -60,7 +60,7 @@ bool starts_with_unicode_space(std::string_view text) {
 /// Finds what the parser would not report, or only with the wrong cause: a key of so many parts that its recursion
 /// overflows the stack, a Windows path such as "C:\temp", whose escapes happen to be valid, and an odd blank.
 void check_toml_text(std::string_view text, const std::string& path) {
-  constexpr int kDeepest = 16;
+  constexpr int kMaxNestingDepth = 16;
   int dots = 0;
   int depth = 0;
   for (std::size_t at = 0, end = 0; at < text.size(); at = end) {
@@ -70,11 +70,11 @@ void check_toml_text(std::string_view text, const std::string& path) {
     depth += c == '[' || c == '{' ? 1 : c == ']' || c == '}' ? -1 : 0;
     const bool is_path = c == '"' && is_unescaped_path(text.substr(at + 1, end - at - 1));
     const bool is_blank = at > 0 && starts_with_unicode_space(text.substr(at));
-    if (dots > kDeepest || depth > kDeepest || is_path || is_blank)
+    if (dots > kMaxNestingDepth || depth > kMaxNestingDepth || is_path || is_blank)
       throw ConfigError(
           path + ":" +
           std::to_string(1 + std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(at), '\n')) + ": " +
-          (is_path    ? kBackslashCure
+          (is_path    ? kBackslashAdvice
            : is_blank ? "the line has a no-break or other special space, as copied text often does; type a plain one"
                       : "keys or brackets are nested more than 16 deep, which no setting is; remove them"));
   }
@@ -92,7 +92,8 @@ toml::table parse_toml(std::string_view text, const std::string& path) {
     if (glob_match("*utf-8*", what)) throw ConfigError(path + ": its encoding is not known; save it as UTF-8");
     const auto matches = [&](const auto& cure) { return glob_match(cure.first, what); };
     throw ConfigError(path + ":" + std::to_string(error.source().begin.line) + ": " +
-                      std::find_if(kTomlCures.begin(), kTomlCures.end(), matches)->second + " (" + what + ")");
+                      std::find_if(kAdviceByParseError.begin(), kAdviceByParseError.end(), matches)->second + " (" +
+                      what + ")");
   }
 }
 

@@ -36,15 +36,16 @@ bool is_variable_name(std::string_view name) {
 
 /// The values of the environment, and behind them those of an env-file.
 struct Variables {
-  std::vector<std::string>& used;
-  std::map<std::string, std::string> of_file{};
-  std::string unread{};  ///< Says why the file could not be read, which matters only to a verb that needs a value.
+  std::vector<std::string>& expanded_values;
+  std::map<std::string, std::string> env_file_values{};
+  std::string
+      env_file_error{};  ///< Says why the file could not be read, which matters only to a verb that needs a value.
 
   /// Returns an empty text for a variable that is not set.
   [[nodiscard]] std::string value(const std::string& name) const {
     if (const char* set = std::getenv(name.c_str()); set != nullptr && *set != '\0') return set;
-    const auto found = of_file.find(name);
-    return found == of_file.end() ? "" : found->second;
+    const auto found = env_file_values.find(name);
+    return found == env_file_values.end() ? "" : found->second;
   }
 
   /// The error does not show the line, which may be a secret.
@@ -53,7 +54,7 @@ struct Variables {
     try {
       text = read_settings(path, kEnvFileKey);
     } catch (const ConfigError& error) {
-      unread = error.what();
+      env_file_error = error.what();
     }
     std::size_t number = 0;
     for (std::string_view line : detail::split_at('\n', text)) {
@@ -67,7 +68,7 @@ struct Variables {
         throw ConfigError(path + ":" + std::to_string(number) + ": write NAME=VALUE");
       line = detail::trim(line);
       const bool is_quoted = line.size() > 1 && (line[0] == '\'' || line[0] == '"') && line.back() == line[0];
-      of_file[std::string{name}] = is_quoted ? line.substr(1, line.size() - 2) : line;
+      env_file_values[std::string{name}] = is_quoted ? line.substr(1, line.size() - 2) : line;
     }
   }
 };
@@ -85,7 +86,7 @@ std::optional<VariableReference> reference_at(std::string_view text) {
 }
 
 /// A variable's value is not searched for further references, because it may be a password.
-std::string expanded(std::string_view text, const std::string& place, const Variables& variables) {
+std::string expand_references(std::string_view text, const std::string& place, const Variables& variables) {
   std::string result;
   for (std::size_t at = 0; (at = text.find("${")) != std::string_view::npos;) {
     const bool is_escaped = text.substr(0, at).ends_with('$');
@@ -97,9 +98,9 @@ std::string expanded(std::string_view text, const std::string& place, const Vari
     if (!reference) {
       result += "${";
     } else if (std::string value = variables.value(reference->name); !value.empty()) {
-      result += variables.used.emplace_back(std::move(value));
-    } else if (!variables.unread.empty()) {
-      throw UnsetVariable(place + ": the variable " + reference->name + " is not set; " + variables.unread);
+      result += variables.expanded_values.emplace_back(std::move(value));
+    } else if (!variables.env_file_error.empty()) {
+      throw UnsetVariable(place + ": the variable " + reference->name + " is not set; " + variables.env_file_error);
     } else if (reference->fallback) {
       result += *reference->fallback;
     } else {
@@ -110,7 +111,7 @@ std::string expanded(std::string_view text, const std::string& place, const Vari
   return result.append(text);
 }
 
-void for_each_text(toml::node& root, const std::function<void(toml::value<std::string>&)>& visit) {
+void for_each_toml_string(toml::node& root, const std::function<void(toml::value<std::string>&)>& visit) {
   for (std::vector<toml::node*> nodes{&root}; !nodes.empty();) {
     toml::node* node = nodes.back();
     nodes.pop_back();
@@ -122,11 +123,11 @@ void for_each_text(toml::node& root, const std::function<void(toml::value<std::s
   }
 }
 
-std::string place_in(const std::string& path, const toml::node& node) {
+std::string file_and_line_in(const std::string& path, const toml::node& node) {
   return path + ":" + std::to_string(node.source().begin.line);
 }
 
-void expand_section(toml::table& table, std::string_view name, const std::string& path, const IsNeeded& is_needed,
+void expand_section(toml::table& table, std::string_view name, const std::string& path, const IsKeyNeeded& is_needed,
                     const Variables& variables) {
   std::vector<std::string> unusable;
   for (auto&& [key, node] : table) {
@@ -137,7 +138,9 @@ void expand_section(toml::table& table, std::string_view name, const std::string
         expand_section(*store.as_table(), key.str(), path, is_needed, variables);
     } else {
       try {
-        for_each_text(node, [&](auto& text) { text.get() = expanded(text.get(), place_in(path, text), variables); });
+        for_each_toml_string(node, [&](auto& text) {
+          text.get() = expand_references(text.get(), file_and_line_in(path, text), variables);
+        });
       } catch (const UnsetVariable&) {
         if (is_needed(name, key.str())) throw;
         unusable.emplace_back(key.str());
@@ -149,8 +152,8 @@ void expand_section(toml::table& table, std::string_view name, const std::string
 
 }  // namespace
 
-void expand_variables(toml::table& root, const std::string& path, const IsNeeded& is_needed, CommonOptions& common) {
-  const auto place_of = [&](const toml::node& node) { return place_in(path, node); };
+void expand_variables(toml::table& root, const std::string& path, const IsKeyNeeded& is_needed, CommonOptions& common) {
+  const auto place_of = [&](const toml::node& node) { return file_and_line_in(path, node); };
   Variables variables{common.variables};
   if (const toml::node* file = root.get(kEnvFileKey)) {
     const std::string name = file->value_exact<std::string>().value_or("");
@@ -169,7 +172,7 @@ void expand_variables(toml::table& root, const std::string& path, const IsNeeded
   }
   // The name is not repeated, because the text may be a password.
   const toml::node* first = nullptr;
-  for_each_text(root, [&](toml::value<std::string>& text) {
+  for_each_toml_string(root, [&](toml::value<std::string>& text) {
     const std::string_view value = text.get();
     for (std::size_t at = value.find("${"); at != std::string_view::npos; at = value.find("${", at + 1))
       if (reference_at(value.substr(at)) && (first == nullptr || text.source().begin < first->source().begin))

@@ -19,7 +19,7 @@
 namespace waybill::cli {
 namespace {
 
-bool names_secret_file(std::string_view option) {
+bool is_secret_file_option(std::string_view option) {
   constexpr std::array<std::string_view, 7> kEndings{"password_file", "token_file", "secret_file",     "key_file",
                                                      "header_file",   "creds_file", "credentials_file"};
   return std::any_of(kEndings.begin(), kEndings.end(), [&](std::string_view end) { return option.ends_with(end); });
@@ -56,7 +56,7 @@ void warn_if_world_readable(const LogSink& log, const std::string& path) {
       "'" + path + "' holds secrets, and every user may read it; run: chmod o-rwx " + shell_operand(path));
 }
 
-void warn_of_url(const LogSink& log, std::string_view text) {
+void warn_about_risky_url(const LogSink& log, std::string_view text) {
   Url url;
   try {
     url = Url::parse(text);
@@ -64,8 +64,8 @@ void warn_of_url(const LogSink& log, std::string_view text) {
     return;  // The error is reported when the URL is opened.
   }
   for (const auto& [option, value] : url.query)
-    if (names_secret_file(option)) warn_if_world_readable(log, value);
-  for (const Finding& weak : weak_security(text)) log(LogLevel::warning, weak.detail + "; " + weak.advice);
+    if (is_secret_file_option(option)) warn_if_world_readable(log, value);
+  for (const Finding& weak : find_security_weaknesses(text)) log(LogLevel::warning, weak.detail + "; " + weak.advice);
   // These refuse a name that they don't know.
   if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
   std::erase_if(url.query, [](const auto& option) { return option.first == "template"; });
@@ -85,7 +85,7 @@ void warn_of_settings(const Session& session) {
       is_among_arguments(common.config))
     log(LogLevel::warning,
         common.store_variable + " wins over the store in '" + common.config + "': using " + session.store_name());
-  warn_of_url(log, common.store);
+  warn_about_risky_url(log, common.store);
   const auto has_secret = [&](const RouteOptions& route) { return has_literal_secret(common, route.url); };
   const auto has_secret_source = [&](const std::vector<ConfiguredSource>& sources) {
     return std::any_of(sources.begin(), sources.end(),
@@ -93,7 +93,7 @@ void warn_of_settings(const Session& session) {
   };
   bool lists_secret = has_secret_source(common.sources);
   for (const ListedStore& store : common.listed) {
-    warn_of_url(log, store.url);
+    warn_about_risky_url(log, store.url);
     lists_secret = lists_secret || has_literal_secret(common, store.url) || has_secret_source(store.sources) ||
                    std::any_of(store.routes.begin(), store.routes.end(), has_secret);
   }

@@ -19,7 +19,7 @@ namespace waybill::cli {
 namespace {
 
 /// The warnings about one URL.
-struct Weaknesses {
+struct UrlSecurityFindings {
   void add(const std::string& what, const std::string& advice) {
     findings.push_back({Finding::Level::warning, "security", "'" + url.redacted() + "' " + what, advice});
   }
@@ -42,7 +42,7 @@ bool leaves_machine_unencrypted(const std::string& address) {
 }
 
 /// The settings that the broker's client refuses, such as those that switch verification off, need no warning.
-void add_librdkafka_settings(const std::string& settings, char separator, Weaknesses& found) {
+void check_librdkafka_settings(const std::string& settings, char separator, UrlSecurityFindings& found) {
   for (std::string_view value : detail::split_at(separator, settings)) {
     const std::string name{detail::trim(detail::cut_word(value, '='))};
     const auto is = [&](std::string_view names) { return !detail::find_choice(name, names).empty(); };
@@ -57,12 +57,12 @@ void add_librdkafka_settings(const std::string& settings, char separator, Weakne
   }
 }
 
-void add_kafka(Weaknesses& found) {
+void check_kafka_security(UrlSecurityFindings& found) {
   if (leaves_machine_unencrypted(found.text("token_url")))
     found.add("sends the client's secret to token_url without encryption", "write token_url=https://");
-  add_librdkafka_settings(found.text("librdkafka"), ';', found);
+  check_librdkafka_settings(found.text("librdkafka"), ';', found);
   if (found.has("librdkafka_file"))
-    add_librdkafka_settings(read_text_file(found.text("librdkafka_file"), "librdkafka_file"), '\n', found);
+    check_librdkafka_settings(read_text_file(found.text("librdkafka_file"), "librdkafka_file"), '\n', found);
 }
 
 bool skips_verification(const Url& url) {
@@ -74,25 +74,25 @@ bool skips_verification(const Url& url) {
 
 }  // namespace
 
-std::vector<Finding> weak_security(std::string_view text) {
-  Weaknesses found;
+std::vector<Finding> find_security_weaknesses(std::string_view text) {
+  UrlSecurityFindings found;
   try {
     found.url = Url::parse(text);
     if (found.url.scheme == "http" && (found.has("ca_file") || found.has("client_cert_file")))
       found.add("names a certificate, but is not encrypted", "write https://");
     else if (found.has("ca_file") && skips_verification(found.url))
       found.add("names a ca_file, but verify=no accepts any certificate", "leave verify out");
-    if (found.url.scheme == "kafka") add_kafka(found);
+    if (found.url.scheme == "kafka") check_kafka_security(found);
   } catch (const ConfigError&) {
     return found.findings;  // The error is reported when the URL is opened.
   }
   return found.findings;
 }
 
-std::vector<Finding> weak_security(const CommonOptions& common, IEventQueries& store) {
+std::vector<Finding> find_security_weaknesses(const CommonOptions& common, IEventQueries& store) {
   std::vector<Finding> all;
   const auto look_at = [&](const std::string& url) {
-    for (Finding& finding : weak_security(url))
+    for (Finding& finding : find_security_weaknesses(url))
       if (std::none_of(all.begin(), all.end(), [&](const Finding& one) { return one.detail == finding.detail; }))
         all.push_back(std::move(finding));
   };

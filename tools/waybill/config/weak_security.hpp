@@ -16,10 +16,10 @@ namespace waybill::cli {
 struct CommonOptions;
 
 /// Returns warnings of the check `security`, which show no secret. A bad URL has none.
-[[nodiscard]] std::vector<Finding> weak_security(std::string_view text);
+[[nodiscard]] std::vector<Finding> find_security_weaknesses(std::string_view text);
 
 /// The same for each route, source and subscription of the configuration, and for the routes that relays have noted in
 /// the store, as far as those show their options. Throws StorageError.
-[[nodiscard]] std::vector<Finding> weak_security(const CommonOptions& common, IEventQueries& store);
+[[nodiscard]] std::vector<Finding> find_security_weaknesses(const CommonOptions& common, IEventQueries& store);
 
 }  // namespace waybill::cli

@@ -23,11 +23,11 @@ namespace waybill::cli {
 namespace {
 
 /// Wrappers such as timeout(1) send one signal twice: to the process, and to its group.
-constexpr std::chrono::milliseconds kSameSignal{50};
+constexpr std::chrono::milliseconds kDuplicateSignalWindow{50};
 
 /// Ends the process in two seconds. It is safe in a signal handler, and loses no event: claims that could not be
 /// released to a hanging store expire with their lease.
-void end_process_soon() {
+void schedule_forced_exit() {
   std::signal(SIGALRM, [](int) { ::_exit(0); });
   std::signal(SIGINT, SIG_IGN);  // a third one must not put the end off
   ::alarm(2);
@@ -44,17 +44,17 @@ Daemon::Daemon(LogSink log) : log_(std::move(log)) {
 
 Daemon::~Daemon() { cancel_config_check(); }
 
-void Daemon::attend() {
-  announce();
+void Daemon::run_until_signal() {
+  notify_ready();
   while (next_action_ == NextAction::run) await_signal();
-  leave_signals();
+  enable_forced_exit_on_sigint();
 }
 
-void Daemon::attend(const std::function<void()>& work, const std::function<void()>& stop,
-                    const std::function<void()>& stop_now) {
+void Daemon::run_until_signal(const std::function<void()>& work, const std::function<void()>& stop,
+                              const std::function<void()>& stop_now) {
   std::atomic<bool> done{false};
   std::exception_ptr error;
-  announce();
+  notify_ready();
   std::thread worker = detail::start_thread([&, attendant = pthread_self()] {
     try {
       work();
@@ -69,35 +69,35 @@ void Daemon::attend(const std::function<void()>& work, const std::function<void(
   while (!done && !is_stop_forced_) await_signal();
   if (!done) stop_now();
   worker.join();
-  leave_signals();
+  enable_forced_exit_on_sigint();
   if (error) std::rethrow_exception(error);
 }
 
 // From here on no thread waits for signals, but the shutdown may still hang on requests or on the store. So a handler
 // takes over the second Ctrl-C.
-void Daemon::leave_signals() const {
+void Daemon::enable_forced_exit_on_sigint() const {
   if (next_action_ != NextAction::end || is_stop_forced_) return;
-  std::signal(SIGINT, [](int) { end_process_soon(); });
+  std::signal(SIGINT, [](int) { schedule_forced_exit(); });
   sigset_t interrupt;
   sigemptyset(&interrupt);
   sigaddset(&interrupt, SIGINT);
   pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
 }
 
-void Daemon::abandon(int status) const {
+void Daemon::exit_without_cleanup(int status) const {
   end_programs();  // they have process groups of their own, and would run beside their events' next try
-  go_on();
+  reexec_if_reloading();
   std::quick_exit(status);
 }
 
-void Daemon::go_on() const {
-  if (next_action_ == NextAction::reload) run_again();
+void Daemon::reexec_if_reloading() const {
+  if (next_action_ == NextAction::reload) reexec_for_reload();
   discard_rollback_settings();
 }
 
-void Daemon::announce() const {
+void Daemon::notify_ready() const {
   if (was_reload_rolled_back()) log_(LogLevel::error, "SIGHUP: all goes on as before, the new settings did not start");
-  server::tell_service_manager("READY=1");
+  server::notify_systemd("READY=1");
 }
 
 void Daemon::await_signal() {
@@ -106,8 +106,8 @@ void Daemon::await_signal() {
   if (signal == SIGCHLD) {
     reap_children();
   } else if (signal == SIGINT && next_action_ == NextAction::end) {
-    is_stop_forced_ = std::chrono::steady_clock::now() - stop_requested_at_ > kSameSignal;
-    if (is_stop_forced_) end_process_soon();
+    is_stop_forced_ = std::chrono::steady_clock::now() - stop_requested_at_ > kDuplicateSignalWindow;
+    if (is_stop_forced_) schedule_forced_exit();
   } else if (signal != SIGHUP) {
     stop_requested_at_ = std::chrono::steady_clock::now();
     if (signal == SIGINT && ::isatty(STDERR_FILENO) == 1) log_(LogLevel::info, "stopping; another Ctrl-C ends at once");
@@ -123,18 +123,18 @@ void Daemon::await_signal() {
 // SIGTERM must still be handled meanwhile.
 void Daemon::begin_config_check() {
   cancel_config_check();
-  changed_settings_ = changed_settings();
+  changed_settings_ = changed_settings_files();
   if (changed_settings_.empty()) {
-    log_(LogLevel::info, has_settings() ? "SIGHUP: no file has changed" : "SIGHUP: no file to read again");
+    log_(LogLevel::info, has_watched_files() ? "SIGHUP: no file has changed" : "SIGHUP: no file to read again");
     return;
   }
-  config_check_pid_ = start_check();
+  config_check_pid_ = spawn_config_check();
   if (!config_check_pid_) log_(LogLevel::error, "SIGHUP: all goes on as before, this program can't be run again");
 }
 
-void Daemon::finish_config_check(bool is_sound) {
+void Daemon::finish_config_check(bool is_valid) {
   config_check_pid_.reset();
-  if (!is_sound) {
+  if (!is_valid) {
     log_(LogLevel::error, "SIGHUP: all goes on as before, there is something wrong with " + changed_settings_);
     return;
   }

@@ -27,24 +27,24 @@ class Daemon {
   Daemon& operator=(const Daemon&) = delete;
 
   /// Reports that the process is ready, and blocks until a signal ends the run.
-  void attend();
+  void run_until_signal();
   /// Does the same while `work` runs on another thread. `stop` must make `work` return, and `stop_now` must do so at
   /// once. Returns when `work` has returned, or rethrows its exception.
-  void attend(const std::function<void()>& work, const std::function<void()>& stop,
-              const std::function<void()>& stop_now);
+  void run_until_signal(const std::function<void()>& work, const std::function<void()>& stop,
+                        const std::function<void()>& stop_now);
   /// Ends the programs of exec:, and then the process without destructors, which would wait for work that hangs.
-  [[noreturn]] void abandon(int status) const;
+  [[noreturn]] void exit_without_cleanup(int status) const;
   /// Call it when the work has ended. If that was only for a reload, it runs the command again and does not return.
-  void go_on() const;
+  void reexec_if_reloading() const;
 
  private:
   enum class NextAction { run, reload, end };
 
-  void announce() const;
+  void notify_ready() const;
   void await_signal();
-  void leave_signals() const;
+  void enable_forced_exit_on_sigint() const;
   void begin_config_check();
-  void finish_config_check(bool is_sound);
+  void finish_config_check(bool is_valid);
   void cancel_config_check() noexcept;
   void reap_children();
 

@@ -29,21 +29,22 @@ namespace {
 namespace fs = std::filesystem;
 
 /// A socket or a lock file that somebody has open.
-struct HeldFile {
+struct OpenSocketOrLock {
   std::string link;  ///< The target of its link in /proc/PID/fd.
   uid_t user;
 };
 
-[[noreturn]] void refuse_place(const std::string& place, const std::string& why) {
+[[noreturn]] void throw_cannot_listen(const std::string& place, const std::string& why) {
   throw ConfigError("can't listen on " + place + ": " + why);
 }
 
-[[noreturn]] void refuse_place(const std::string& place, int error) {
-  refuse_place(place, std::generic_category().message(error));
+[[noreturn]] void throw_cannot_listen(const std::string& place, int error) {
+  throw_cannot_listen(place, std::generic_category().message(error));
 }
 
-[[noreturn]] void refuse_place_twice(const std::string& place) {
-  refuse_place(place, "it would be bound twice; each route needs an address of its own, and a ZeroMQ route one worker");
+[[noreturn]] void throw_bound_twice(const std::string& place) {
+  throw_cannot_listen(place,
+                      "it would be bound twice; each route needs an address of its own, and a ZeroMQ route one worker");
 }
 
 /// Errors are ignored, because processes come and go while they are read.
@@ -65,7 +66,7 @@ bool runs_verb(const fs::path& process, const std::string& verb) {
 }
 
 /// The descriptors of another user's process can't be seen: then it is enough that the file is that user's.
-bool holds_file(const fs::path& process, const HeldFile& file) {
+bool holds_file(const fs::path& process, const OpenSocketOrLock& file) {
   bool seen = false;
   for (const fs::path& descriptor : entries_in(process / "fd")) {
     std::error_code hidden;
@@ -76,25 +77,25 @@ bool holds_file(const fs::path& process, const HeldFile& file) {
   return !seen && ::stat(process.c_str(), &info) == 0 && info.st_uid == file.user;
 }
 
-void require_held_by_same_verb(const std::string& place, const std::vector<HeldFile>& files, const std::string& verb,
-                               const LogSink& log) {
+void require_held_by_same_verb(const std::string& place, const std::vector<OpenSocketOrLock>& files,
+                               const std::string& verb, const LogSink& log) {
   const fs::path parent = "/proc/" + std::to_string(::getppid());
   const bool is_reload = runs_verb(parent, verb);
   for (const fs::path& process : is_reload ? std::vector{parent} : entries_in("/proc")) {
-    const auto is_held = [&](const HeldFile& file) { return holds_file(process, file); };
+    const auto is_held = [&](const OpenSocketOrLock& file) { return holds_file(process, file); };
     if (!runs_verb(process, verb) || std::none_of(files.begin(), files.end(), is_held)) continue;
     if (!is_reload)
       log(LogLevel::info, place + " is in use by `waybill " + verb + "`, process " + process.filename().string() +
                               ": these settings can replace its own, but not run beside it");
     return;
   }
-  refuse_place(place, EADDRINUSE);
+  throw_cannot_listen(place, EADDRINUSE);
 }
 
-std::vector<HeldFile> sockets_listening_on(std::uint16_t port) {
+std::vector<OpenSocketOrLock> sockets_listening_on(std::uint16_t port) {
   enum Column : std::size_t { kLocal = 1, kState = 3, kUser = 7, kInode = 9 };  // proc(5)
   constexpr std::string_view kListening = "0A";
-  std::vector<HeldFile> sockets;
+  std::vector<OpenSocketOrLock> sockets;
   for (const char* table : {"/proc/net/tcp", "/proc/net/tcp6"}) {
     std::ifstream lines(table);
     for (std::string line; std::getline(lines, line);) {
@@ -132,40 +133,41 @@ void ListenCheck::address(const server::ListenAddress& address) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* first = nullptr;
   if (const int code = ::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &first); code != 0)
-    refuse_place(place, ::gai_strerror(code));
+    throw_cannot_listen(place, ::gai_strerror(code));
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> found{first, ::freeaddrinfo};
   std::array<char, NI_MAXHOST> number{};
   ::getnameinfo(found->ai_addr, found->ai_addrlen, number.data(), NI_MAXHOST, nullptr, 0, NI_NUMERICHOST);
   const std::string host = number.data();
   for (const server::ListenAddress& other : addresses_)
     if (other.port == address.port && (host_covers(host, other.host) || host_covers(other.host, host)))
-      refuse_place_twice(place);
+      throw_bound_twice(place);
   if (address.port != 0) addresses_.push_back({host, address.port});
   if (const int error = try_to_bind(*found); error == EADDRINUSE)
     require_held_by_same_verb(place, sockets_listening_on(address.port), verb_, log_);
   else if (error != 0)
-    refuse_place(place, error);
+    throw_cannot_listen(place, error);
 }
 
-void ListenCheck::zmq_endpoint(const std::string& endpoint) {
+void ListenCheck::check_zmq_endpoint(const std::string& endpoint) {
   const std::string place = endpoint.substr(endpoint.find("://") + 3);
   if (endpoint.starts_with("ipc:"))
-    socket_path(place);
+    check_socket_path(place);
   else
     address(server::ListenAddress::parse(place));
 }
 
-void ListenCheck::socket_path(const std::string& path) {
-  if (path.size() >= sizeof(sockaddr_un::sun_path)) refuse_place(path, "the path of a socket has at most 107 bytes");
+void ListenCheck::check_socket_path(const std::string& path) {
+  if (path.size() >= sizeof(sockaddr_un::sun_path))
+    throw_cannot_listen(path, "the path of a socket has at most 107 bytes");
   if (::access((fs::path{path}.parent_path() / ".").c_str(), W_OK) != 0)
-    refuse_place(path, "its folder must be there and writable");
-  if (fs::is_directory(path)) refuse_place(path, EISDIR);
+    throw_cannot_listen(path, "its folder must be there and writable");
+  if (fs::is_directory(path)) throw_cannot_listen(path, EISDIR);
   const std::string lock = fs::weakly_canonical(path + ".lock").string();
-  if (!paths_.insert(lock).second) refuse_place_twice(path);
+  if (!lock_file_paths_.insert(lock).second) throw_bound_twice(path);
   struct stat info {};
   if (::stat(lock.c_str(), &info) != 0) return;
   const int file = ::open(lock.c_str(), O_RDWR | O_CLOEXEC);
-  if (file < 0) refuse_place(path, "its lock file " + lock + " can't be written");
+  if (file < 0) throw_cannot_listen(path, "its lock file " + lock + " can't be written");
   const bool is_free = ::flock(file, LOCK_SH | LOCK_NB) == 0;
   ::close(file);
   if (!is_free) require_held_by_same_verb(path, {{lock, info.st_uid}}, verb_, log_);

@@ -20,15 +20,15 @@ class ListenCheck {
 
   void address(const server::ListenAddress& address);
   /// Takes `tcp://ADDRESS:PORT` or `ipc://PATH`.
-  void zmq_endpoint(const std::string& endpoint);
+  void check_zmq_endpoint(const std::string& endpoint);
 
  private:
-  void socket_path(const std::string& path);
+  void check_socket_path(const std::string& path);
 
   std::string verb_;
   LogSink log_;
   std::vector<server::ListenAddress> addresses_;  ///< Their hosts are numeric.
-  std::set<std::string> paths_;
+  std::set<std::string> lock_file_paths_;
 };
 
 }  // namespace waybill::cli

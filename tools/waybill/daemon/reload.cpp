@@ -33,25 +33,25 @@ constexpr const char* kOwnProgram = "/proc/self/exe";
 using TextsByPath = std::map<std::string, std::string>;
 
 struct ReloadHandover {
-  TextsByPath old;  ///< The texts of the last run that worked; empty when there is no way back.
-  bool use_old{false};
+  TextsByPath previous_texts;  ///< The texts of the last run that worked; empty when there is no way back.
+  bool is_rollback{false};
 };
 
-ReloadHandover take_handover() {
+ReloadHandover read_reload_handover() {
   ReloadHandover handover;
   const char* descriptor = std::getenv(kHandoverVariable);
   if (descriptor == nullptr) return handover;
   std::ifstream stream(std::string{"/proc/self/fd/"} + descriptor);
-  if (stream >> handover.use_old) ::close(std::atoi(descriptor));
-  for (std::string path, text; stream >> std::quoted(path) >> std::quoted(text);) handover.old[path] = text;
+  if (stream >> handover.is_rollback) ::close(std::atoi(descriptor));
+  for (std::string path, text; stream >> std::quoted(path) >> std::quoted(text);) handover.previous_texts[path] = text;
   ::unsetenv(kHandoverVariable);
   return handover;
 }
 
-void leave_handover(const ReloadHandover& handover) {
+void write_reload_handover(const ReloadHandover& handover) {
   std::ostringstream stream;
-  stream << handover.use_old;
-  for (const auto& [path, text] : handover.old) stream << std::quoted(path) << std::quoted(text);
+  stream << handover.is_rollback;
+  for (const auto& [path, text] : handover.previous_texts) stream << std::quoted(path) << std::quoted(text);
   const std::string bytes = stream.str();
   const int file = ::memfd_create("waybill-reload", 0);
   if (file < 0 || ::write(file, bytes.data(), bytes.size()) != static_cast<ssize_t>(bytes.size()))
@@ -60,17 +60,17 @@ void leave_handover(const ReloadHandover& handover) {
 }
 
 struct SettingsOfThisRun {
-  ReloadHandover given{take_handover()};
+  ReloadHandover inherited{read_reload_handover()};
   TextsByPath read;
 };
 
-SettingsOfThisRun& this_run() {
+SettingsOfThisRun& settings_of_this_run() {
   static SettingsOfThisRun run;
   return run;
 }
 
 /// The program is run by its path, so that it keeps its name and an upgraded one takes over.
-std::string this_program() {
+std::string own_executable_path() {
   constexpr std::string_view kGone = " (deleted)";
   std::error_code without_proc;
   std::string path = std::filesystem::read_symlink(kOwnProgram, without_proc).string();
@@ -85,12 +85,12 @@ std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
   return pointers;
 }
 
-[[noreturn]] void run_again_with(const ReloadHandover& handover) {
+[[noreturn]] void reexec_with(const ReloadHandover& handover) {
   std::vector<std::string> arguments = own_arguments();
   // Not closed at once: the thread of a delivery that does not end may still use them.
   ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-  leave_handover(handover);
-  ::execv(this_program().c_str(), pointers_to(arguments).data());
+  write_reload_handover(handover);
+  ::execv(own_executable_path().c_str(), pointers_to(arguments).data());
   ::execv(kOwnProgram, pointers_to(arguments).data());
   throw std::system_error(errno, std::generic_category(), "can't run this command again");
 }
@@ -117,38 +117,40 @@ bool gets_stop_signal_within(time_t seconds) {
 }  // namespace
 
 std::string read_settings(const std::string& path, std::string_view what) {
-  auto& [given, read] = this_run();
-  return read[path] = given.use_old && given.old.contains(path) ? given.old[path] : read_text_file(path, what);
+  auto& [inherited, read] = settings_of_this_run();
+  return read[path] = inherited.is_rollback && inherited.previous_texts.contains(path) ? inherited.previous_texts[path]
+                                                                                       : read_text_file(path, what);
 }
 
-bool has_settings() { return !this_run().read.empty(); }
+bool has_watched_files() { return !settings_of_this_run().read.empty(); }
 
-std::string changed_settings() {
+std::string changed_settings_files() {
   std::string changed;
-  for (const auto& [path, text] : this_run().read)
+  for (const auto& [path, text] : settings_of_this_run().read)
     if (file_differs(path, text)) changed += (changed.empty() ? "" : ", ") + path;
   return changed;
 }
 
-std::optional<pid_t> start_check() {
+std::optional<pid_t> spawn_config_check() {
   std::vector<std::string> arguments = own_arguments();
   arguments.emplace_back("--check");
   pid_t child = 0;
-  if (::posix_spawn(&child, this_program().c_str(), nullptr, nullptr, pointers_to(arguments).data(), environ) != 0)
+  if (::posix_spawn(&child, own_executable_path().c_str(), nullptr, nullptr, pointers_to(arguments).data(), environ) !=
+      0)
     return std::nullopt;
   return child;
 }
 
-void run_again() { run_again_with({this_run().read, false}); }
+void reexec_for_reload() { reexec_with({settings_of_this_run().read, false}); }
 
-bool was_reload_rolled_back() { return this_run().given.use_old; }
+bool was_reload_rolled_back() { return settings_of_this_run().inherited.is_rollback; }
 
-void discard_rollback_settings() { this_run().given = {}; }
+void discard_rollback_settings() { settings_of_this_run().inherited = {}; }
 
 void go_back_if_reload_failed() {
-  const ReloadHandover& given = this_run().given;
-  if (given.old.empty() || gets_stop_signal_within(given.use_old ? 1 : 0)) return;
-  run_again_with({given.old, !given.use_old});
+  const ReloadHandover& inherited = settings_of_this_run().inherited;
+  if (inherited.previous_texts.empty() || gets_stop_signal_within(inherited.is_rollback ? 1 : 0)) return;
+  reexec_with({inherited.previous_texts, !inherited.is_rollback});
 }
 
 }  // namespace waybill::cli

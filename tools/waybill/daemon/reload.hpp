@@ -13,14 +13,14 @@ namespace waybill::cli {
 
 /// Reads a file as read_text_file() does, and watches it for changes. After a rollback it returns the earlier text.
 [[nodiscard]] std::string read_settings(const std::string& path, std::string_view what);
-[[nodiscard]] bool has_settings();
+[[nodiscard]] bool has_watched_files();
 /// Returns the paths of the watched files that have changed since this run read them, joined by commas.
-[[nodiscard]] std::string changed_settings();
+[[nodiscard]] std::string changed_settings_files();
 
 /// Starts this command with --check as a child, and returns nullopt if that fails.
-[[nodiscard]] std::optional<pid_t> start_check();
+[[nodiscard]] std::optional<pid_t> spawn_config_check();
 /// Throws std::system_error when it can't be run.
-[[noreturn]] void run_again();
+[[noreturn]] void reexec_for_reload();
 
 /// Returns whether this run was rolled back to the old settings, because the new ones did not start.
 [[nodiscard]] bool was_reload_rolled_back();

@@ -46,7 +46,7 @@ void drop_inherited_process_state() {
   pthread_sigmask(SIG_SETMASK, &none, nullptr);
 }
 
-transports::ServiceListener listener_for(StatusAnswers& status, LogSink log) {
+transports::ServiceListener make_service_listener(StatusResponder& status, LogSink log) {
   const auto on_request = [&status](std::string_view kind) {
     if (kind == "status") status.request();
     if (kind == "stop") ::kill(::getpid(), SIGTERM);
@@ -66,7 +66,7 @@ transports::ServiceListener listener_for(StatusAnswers& status, LogSink log) {
 
 /// The user's other routes come first. One that names `service:` itself, for its policy, replaces the usual one.
 void add_service_route(const StartMessage& start, RelayArguments& arguments, Session& session) {
-  std::vector<RouteOptions> routes = chosen_routes(std::exchange(arguments.to, {}), session);
+  std::vector<RouteOptions> routes = effective_routes(std::exchange(arguments.to, {}), session);
   const auto is_for_service = [](const RouteOptions& route) { return route.url == "service:"; };
   if (std::none_of(routes.begin(), routes.end(), is_for_service)) routes.push_back({start.match, "service:"});
   for (RouteOptions& route : routes) {
@@ -81,7 +81,7 @@ void add_service_route(const StartMessage& start, RelayArguments& arguments, Ses
   session.common.routes = std::move(routes);
 }
 
-TransportRegistry::Entry service_entry(transports::ServiceLink& link, Duration timeout) {
+TransportRegistry::Entry service_transport_entry(transports::ServiceLink& link, Duration timeout) {
   static constexpr std::array<OptionSpec, 1> kOptions{
       {{"timeout", OptionType::duration, "30s", "the handlers' time limit, which the service sets", "1ms..24h"}}};
   const auto open = [&link, timeout](const Url& url, const OpenContext& /*context*/) {
@@ -115,19 +115,19 @@ void require_no_other_relay(const RoutePattern& match, const Session& session) t
 
 }  // namespace
 
-int run_for_service(RelayArguments& arguments, Session& session, const std::function<int()>& run) {
+int run_as_child_of_service(RelayArguments& arguments, Session& session, const std::function<int()>& run) {
   if (::isatty(STDIN_FILENO) == 1)
     throw ConfigError("--handlers is not for a terminal: a client package passes it; see docs/concepts/handlers.md");
   if (arguments.check) throw ConfigError("a relay for handlers can't be checked or reloaded; restart its service");
   if (!session.common.listed.empty())
     throw ConfigError("a relay for handlers serves only its service's store; leave the [[store]] sections out");
   drop_inherited_process_state();
-  StatusAnswers status;
+  StatusResponder status;
   transports::ServiceLink link{{move_to_private_descriptor(STDIN_FILENO), move_to_private_descriptor(STDOUT_FILENO)}};
   const StartMessage start = StartMessage::parse(link.read_line());
   if (arguments.drain && !start.drain)
     throw ConfigError("a relay for handlers runs as long as its service does; leave --drain out");
-  link.listen(start.handlers, listener_for(status, session.log()));
+  link.listen(start.handlers, make_service_listener(status, session.log()));
 
   session.common.store = start.store;
   arguments.create_tables = arguments.create_tables || start.create_tables;
@@ -138,7 +138,7 @@ int run_for_service(RelayArguments& arguments, Session& session, const std::func
     return kDone;
   }
   if (arguments.drain) require_no_other_relay(start.match, session);
-  session.transports.add("service", service_entry(link, start.handlers.timeout));
+  session.transports.add("service", service_transport_entry(link, start.handlers.timeout));
   add_service_route(start, arguments, session);
   arguments.while_running = [&](const RelayService& relay) {
     link.send(object_text({{"kind", "ready"}, {"concurrency", start.handlers.concurrency}}));

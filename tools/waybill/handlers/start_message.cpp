@@ -12,7 +12,7 @@ namespace waybill::cli {
 namespace {
 
 template <class Value>
-Value start_setting(const nlohmann::json& message, const std::string& name, Value otherwise = {}) {
+Value read_message_field(const nlohmann::json& message, const std::string& name, Value otherwise = {}) {
   const auto found = message.find(name);
   if (found == message.end() || found->is_null()) return otherwise;
   try {
@@ -22,11 +22,11 @@ Value start_setting(const nlohmann::json& message, const std::string& name, Valu
   }
 }
 
-std::string store_of_start(const nlohmann::json& message) {
-  const auto text = [&](const char* name) { return start_setting<std::string>(message, name); };
+std::string parse_store_url(const nlohmann::json& message) {
+  const auto text = [&](const char* name) { return read_message_field<std::string>(message, name); };
   if (text("store").empty()) throw ConfigError("the handlers have no store");
   Url url = Url::parse(text("store"));
-  auto options = start_setting<std::map<std::string, std::string>>(message, "store_options");
+  auto options = read_message_field<std::map<std::string, std::string>>(message, "store_options");
   if (!text("table").empty()) options["table"] = text("table");
   std::erase_if(url.query, [&](const auto& option) { return options.contains(option.first); });
   url.query.insert(url.query.end(), options.begin(), options.end());
@@ -40,14 +40,15 @@ std::string store_of_start(const nlohmann::json& message) {
   return url.to_string();
 }
 
-transports::ServiceHandlers handlers_of_start(const nlohmann::json& message) {
-  transports::ServiceHandlers handlers{start_setting<std::set<std::string>>(message, "types")};
-  if (handlers.types.empty() && !start_setting<bool>(message, "drain")) throw ConfigError("the service has no handler");
-  const double concurrency = start_setting(message, "concurrency", static_cast<double>(handlers.concurrency));
+transports::ServiceHandlers parse_handler_settings(const nlohmann::json& message) {
+  transports::ServiceHandlers handlers{read_message_field<std::set<std::string>>(message, "types")};
+  if (handlers.types.empty() && !read_message_field<bool>(message, "drain"))
+    throw ConfigError("the service has no handler");
+  const double concurrency = read_message_field(message, "concurrency", static_cast<double>(handlers.concurrency));
   if (concurrency < 1 || concurrency > 1000) throw ConfigError("the handlers' concurrency must be from 1 to 1000");
   handlers.concurrency = static_cast<std::size_t>(concurrency);
   using Milliseconds = std::chrono::duration<double, std::milli>;
-  const Milliseconds timeout{start_setting(message, "timeout_ms", Milliseconds{handlers.timeout}.count())};
+  const Milliseconds timeout{read_message_field(message, "timeout_ms", Milliseconds{handlers.timeout}.count())};
   if (timeout < Milliseconds{1} || timeout > std::chrono::hours{24})
     throw ConfigError("the handlers' timeout must be from 1 millisecond to 24 hours");
   handlers.timeout = std::chrono::duration_cast<Duration>(timeout);
@@ -58,18 +59,18 @@ transports::ServiceHandlers handlers_of_start(const nlohmann::json& message) {
 
 StartMessage StartMessage::parse(std::string_view line) {
   const nlohmann::json message = nlohmann::json::parse(line, nullptr, false);
-  if (!message.is_object() || start_setting<std::string>(message, "kind") != "start")
+  if (!message.is_object() || read_message_field<std::string>(message, "kind") != "start")
     throw ConfigError("--handlers: the first line of standard input is not the message 'start' of a client package");
-  if (start_setting<double>(message, "protocol") != 1)
+  if (read_message_field<double>(message, "protocol") != 1)
     throw ConfigError("this program, waybill " WAYBILL_VERSION
                       ", does not know the client package's protocol; install the program of the package's release");
-  const auto match = start_setting<std::string>(message, "match");
-  return {store_of_start(message),
+  const auto match = read_message_field<std::string>(message, "match");
+  return {parse_store_url(message),
           match.empty() ? RoutePattern{} : RoutePattern::parse(match),
-          start_setting<bool>(message, "create_tables"),
-          handlers_of_start(message),
-          start_setting<bool>(message, "drain"),
-          start_setting<std::string>(message, "store")};
+          read_message_field<bool>(message, "create_tables"),
+          parse_handler_settings(message),
+          read_message_field<bool>(message, "drain"),
+          read_message_field<std::string>(message, "store")};
 }
 
 }  // namespace waybill::cli

@@ -16,20 +16,20 @@ namespace waybill::cli {
 namespace {
 
 /// Makes the verdicts for a service, whose probes go by them. Thread-confined.
-class ServiceVerdicts {
+class ServiceHealthChecker {
   using Clock = std::chrono::steady_clock;
 
  public:
-  ServiceVerdicts(const RelayService& relay, const Session& session) : relay_(relay), session_(session) {}
+  ServiceHealthChecker(const RelayService& relay, const Session& session) : relay_(relay), session_(session) {}
 
   /// The packages wait 5 seconds, and take silence for a relay that can't work. A large backlog must not cause that, so
   /// a slow count is left for the next answer.
-  [[nodiscard]] HealthVerdict next() {
+  [[nodiscard]] HealthVerdict current_verdict() {
     const Clock::time_point deadline = Clock::now() + std::chrono::seconds{4};
     const StoreStatus own = status_after_transients();
     try {
-      if (!pending_health_facts_.valid() || (Clock::now() > outdated_at_ && await_facts_until(Clock::now())))
-        begin_reading();
+      if (!pending_health_facts_.valid() || (Clock::now() > facts_expire_at_ && await_facts_until(Clock::now())))
+        start_reading_health_facts();
       if (!await_facts_until(deadline)) return unknown_health("the store's events are still being counted", own);
       return judge_health(pending_health_facts_.get(), own, {.warns_of_own_routes = true});
     } catch (const std::exception& error) {
@@ -42,8 +42,8 @@ class ServiceVerdicts {
     return pending_health_facts_.wait_until(time) == std::future_status::ready;
   }
 
-  void begin_reading() {
-    outdated_at_ = Clock::now() + std::chrono::minutes{2};
+  void start_reading_health_facts() {
+    facts_expire_at_ = Clock::now() + std::chrono::minutes{2};
     pending_health_facts_ = detail::start_async(std::launch::async, [this] {
       HealthFacts facts;
       relay_.inspect([&](IEventRepository& store) { facts = read_health_facts(store, expected_sources(session_)); });
@@ -60,7 +60,7 @@ class ServiceVerdicts {
 
   const RelayService& relay_;
   const Session& session_;
-  Clock::time_point outdated_at_{};
+  Clock::time_point facts_expire_at_{};
   std::future<HealthFacts> pending_health_facts_;  ///< It comes last, because its destructor waits for the reading.
 };
 
@@ -71,7 +71,7 @@ std::string status_message(const HealthVerdict& verdict, const RelayService& rel
       json_object({{"kind", "status"},
                    {"ready", verdict.is_ready()},
                    {"state", to_string(verdict.delivery)},
-                   {"summary", is_known ? plugin_summary(verdict, session) : safe_text(verdict.summary())},
+                   {"summary", is_known ? check_summary_text(verdict, session) : safe_text(verdict.summary())},
                    {"delivered", total.delivered},
                    {"retried", total.retried},
                    {"rejected", total.rejected}});
@@ -84,30 +84,30 @@ std::string status_message(const HealthVerdict& verdict, const RelayService& rel
 
 }  // namespace
 
-void StatusAnswers::request() {
+void StatusResponder::request() {
   const std::lock_guard lock(mutex_);
-  ++requests_;
-  changed_.notify_one();
+  ++pending_request_count_;
+  request_or_stop_.notify_one();
 }
 
-std::size_t StatusAnswers::await_requests() {
+std::size_t StatusResponder::await_requests() {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return ended_ || requests_ > 0; });
-  return ended_ ? 0 : std::exchange(requests_, 0);
+  request_or_stop_.wait(lock, [&] { return is_stopping_ || pending_request_count_ > 0; });
+  return is_stopping_ ? 0 : std::exchange(pending_request_count_, 0);
 }
 
-std::shared_ptr<void> StatusAnswers::serve(const RelayService& relay, const Session& session, Send send) {
+std::shared_ptr<void> StatusResponder::serve(const RelayService& relay, const Session& session, Send send) {
   thread_ = detail::start_thread([this, &relay, &session, send = std::move(send)] {
-    ServiceVerdicts verdicts(relay, session);
+    ServiceHealthChecker verdicts(relay, session);
     while (std::size_t requests = await_requests()) {
-      const std::string message = status_message(verdicts.next(), relay, session);
+      const std::string message = status_message(verdicts.current_verdict(), relay, session);
       for (; requests > 0; --requests) send(message);
     }
   });
   const auto end = [this](void* /*nothing*/) {
     std::unique_lock lock(mutex_);
-    ended_ = true;
-    changed_.notify_one();
+    is_stopping_ = true;
+    request_or_stop_.notify_one();
     lock.unlock();
     thread_.join();
   };

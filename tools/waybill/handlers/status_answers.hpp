@@ -15,7 +15,7 @@ namespace waybill::cli {
 /// Answers a service's requests for the status. Thread-safe.
 ///
 /// It has a thread and a connection of its own, so that a slow database holds up no answer to a call.
-class StatusAnswers {
+class StatusResponder {
  public:
   using Send = std::function<void(const std::string& line)>;
 
@@ -29,9 +29,9 @@ class StatusAnswers {
   [[nodiscard]] std::size_t await_requests();
 
   std::mutex mutex_;
-  std::condition_variable changed_;
-  std::size_t requests_{0};
-  bool ended_{false};
+  std::condition_variable request_or_stop_;
+  std::size_t pending_request_count_{0};
+  bool is_stopping_{false};
   std::thread thread_;
 };
 

@@ -11,12 +11,12 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::size_t kMostTypes = 100;
-constexpr std::string_view kOtherTypes = "other";
-constexpr const char* kPrefix = "waybill_";
+constexpr std::size_t kMaxEventTypeLabels = 100;
+constexpr std::string_view kOverflowTypeLabel = "other";
+constexpr const char* kMetricNamePrefix = "waybill_";
 
 /// Says when a counter's series begin at 0.
-enum class Zero {
+enum class ZeroInitialization {
   at_start,        ///< The metric has no labels.
   with_route,      ///< Each known route has a series without an event type.
   with_each_type,  ///< So has each event type that the route has delivered. It is part of waybill_route_failures_total.
@@ -26,34 +26,37 @@ enum class Zero {
 struct Description {
   std::string_view name;
   std::string_view help;
-  Zero zero{Zero::at_start};
-  std::string_view kind{};  ///< The kind is the label of Zero::with_each_type in waybill_route_failures_total.
+  ZeroInitialization zero_initialization{ZeroInitialization::at_start};
+  std::string_view
+      kind{};  ///< The kind is the label of ZeroInitialization::with_each_type in waybill_route_failures_total.
 };
 
-constexpr std::string_view kDelivered = "events_delivered_total";
+constexpr std::string_view kDeliveredCounterName = "events_delivered_total";
 /// A counter of the engine that is not listed here is not exposed.
 constexpr auto kCounters = std::to_array<Description>({
-    {kDelivered, "A destination has accepted this many events.", Zero::never},
-    {"events_failed_total", "This many deliveries failed and used up an attempt.", Zero::with_each_type, "failed"},
-    {"events_rejected_total", "A destination has rejected this many events for good.", Zero::with_each_type,
-     "rejected"},
+    {kDeliveredCounterName, "A destination has accepted this many events.", ZeroInitialization::never},
+    {"events_failed_total", "This many deliveries failed and used up an attempt.", ZeroInitialization::with_each_type,
+     "failed"},
+    {"events_rejected_total", "A destination has rejected this many events for good.",
+     ZeroInitialization::with_each_type, "rejected"},
     {"events_dead_total", "This many events became dead, because they were rejected or had no attempts left.",
-     Zero::with_each_type, "dead"},
+     ZeroInitialization::with_each_type, "dead"},
     {"events_expired_total", "This many events were cancelled because they were older than their route's max_age.",
-     Zero::with_route},
+     ZeroInitialization::with_route},
     {"events_fenced_total",
      "This many delivery results were not recorded because the relay had lost its lease, so the events may be "
      "delivered again.",
-     Zero::with_route},
+     ZeroInitialization::with_route},
     {"events_unwanted_total", "This many new events matched no subscription."},
-    {"destination_unavailable_total", "A destination was found to be down this many times.", Zero::with_route},
+    {"destination_unavailable_total", "A destination was found to be down this many times.",
+     ZeroInitialization::with_route},
     {"leases_recovered_total", "This many expired leases were taken back from relays that crashed or stalled.",
-     Zero::with_route},
+     ZeroInitialization::with_route},
     {"leases_extended_total", "The relay has extended this many leases during long deliveries."},
     {"relay_steps_total", "The workers have run this many rounds of claiming, delivering and recording."},
     {"store_errors_total", "This many rounds ended with an error of the store."},
 });
-constexpr Description kFailures{
+constexpr Description kRouteFailuresCounter{
     "route_failures_total",
     "A route has had this many failures of this kind (failed, rejected or dead), summed over all event types."};
 constexpr auto kHistograms = std::to_array<Description>({
@@ -62,7 +65,7 @@ constexpr auto kHistograms = std::to_array<Description>({
 });
 
 MetricsPage& begin_counter(MetricsPage& page, const Description& description) {
-  return page.metric(kPrefix + std::string{description.name}, MetricsPage::Type::counter, description.help);
+  return page.metric(kMetricNamePrefix + std::string{description.name}, MetricsPage::Type::counter, description.help);
 }
 
 /// Returns a sample's line up to its value.
@@ -80,17 +83,17 @@ std::string series_text(const std::string& name, const MetricsPage::Sample& samp
   return sample.labels.empty() ? text : text + '}';
 }
 
-std::string number(double value) {
+std::string format_number(double value) {
   std::array<char, 40> text{};
   return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value).ptr};
 }
 
 }  // namespace
 
-MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help, Combine combine) {
+MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help, Combine merge_policy) {
   for (current_family_index_ = 0; current_family_index_ < families_.size(); ++current_family_index_)
     if (families_[current_family_index_].name == name) return *this;
-  families_.push_back({std::string{name}, type, std::string{help}, combine, {}});
+  families_.push_back({std::string{name}, type, std::string{help}, merge_policy, {}});
   return *this;
 }
 
@@ -104,16 +107,16 @@ MetricsPage& MetricsPage::sample(double value, const LabelList& labels, std::str
       sample_index_by_series_.try_emplace(series_text(family.name, added), family.samples.size());
   if (is_new) {
     family.samples.push_back(std::move(added));
-  } else if (double& known = family.samples[position->second].value; family.combine == Combine::sum) {
+  } else if (double& known = family.samples[position->second].value; family.merge_policy == Combine::sum) {
     known += value;
   } else {
-    known = family.combine == Combine::least ? std::min(known, value) : std::max(known, value);
+    known = family.merge_policy == Combine::least ? std::min(known, value) : std::max(known, value);
   }
   return *this;
 }
 
 void MetricsPage::merge(const Family& family) {
-  metric(family.name, family.type, family.help, family.combine);
+  metric(family.name, family.type, family.help, family.merge_policy);
   for (const Sample& one : family.samples) sample(one.value, {one.labels.begin(), one.labels.end()}, one.suffix);
 }
 
@@ -125,7 +128,7 @@ std::string MetricsPage::text() const {
     out.append("\n# TYPE ").append(family.name).append(" ").append(kTypes[static_cast<std::size_t>(family.type)]);
     out.append("\n");
     for (const Sample& one : family.samples)
-      out.append(series_text(family.name, one)).append(" ").append(number(one.value)).append("\n");
+      out.append(series_text(family.name, one)).append(" ").append(format_number(one.value)).append("\n");
   }
   return out;
 }
@@ -137,13 +140,13 @@ void Counter::write(MetricsPage& page) const {
 }
 
 template <class Value>
-Value& Metrics::place(Series<Value>& series, std::string_view name, const Labels& labels) {
+Value& Metrics::find_or_add_series(Series<Value>& series, std::string_view name, const Labels& labels) {
   Labels kept = labels;
-  if (!kept.event_type.empty() && types_.find(kept.event_type) == types_.end()) {
-    if (types_.size() < kMostTypes)
-      types_.emplace(kept.event_type);
+  if (!kept.event_type.empty() && tracked_event_types_.find(kept.event_type) == tracked_event_types_.end()) {
+    if (tracked_event_types_.size() < kMaxEventTypeLabels)
+      tracked_event_types_.emplace(kept.event_type);
     else
-      kept.event_type = kOtherTypes;
+      kept.event_type = kOverflowTypeLabel;
   }
   auto metric = series.find(name);
   if (metric == series.end()) metric = series.try_emplace(std::string{name}).first;
@@ -155,15 +158,16 @@ Value& Metrics::place(Series<Value>& series, std::string_view name, const Labels
 
 void Metrics::count(std::string_view name, const Labels& labels, std::uint64_t by) noexcept {
   const std::lock_guard lock(mutex_);
-  place(counters_, name, labels) += by;
+  find_or_add_series(counters_, name, labels) += by;
 }
 
 void Metrics::observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept {
   const std::lock_guard lock(mutex_);
-  Histogram& histogram = place(histograms_, name, labels);
+  Histogram& histogram = find_or_add_series(histograms_, name, labels);
   for (const Duration value : values) {
     const double seconds = std::max(0.0, in_seconds(value));
-    const auto bucket = std::lower_bound(kBounds.begin(), kBounds.end(), seconds) - kBounds.begin();
+    const auto bucket = std::lower_bound(kBucketBoundsSeconds.begin(), kBucketBoundsSeconds.end(), seconds) -
+                        kBucketBoundsSeconds.begin();
     ++histogram.buckets[static_cast<std::size_t>(bucket)];
     histogram.sum += seconds;
   }
@@ -171,11 +175,11 @@ void Metrics::observe(std::string_view name, const Labels& labels, std::span<con
 
 void Metrics::write(MetricsPage& page) const {
   const std::lock_guard lock(mutex_);
-  const auto delivered = counters_.find(kDelivered);
+  const auto delivered = counters_.find(kDeliveredCounterName);
   for (const Description& description : kCounters) {
     begin_counter(page, description);
-    if (description.zero == Zero::at_start) page.sample(0);
-    if (description.zero == Zero::with_each_type && delivered != counters_.end())
+    if (description.zero_initialization == ZeroInitialization::at_start) page.sample(0);
+    if (description.zero_initialization == ZeroInitialization::with_each_type && delivered != counters_.end())
       for (const auto& [key, value] : delivered->second)
         page.sample(0, {{"route", key.first}, {"event_type", key.second}});
     const auto series = counters_.find(description.name);
@@ -184,19 +188,21 @@ void Metrics::write(MetricsPage& page) const {
       const auto value = static_cast<double>(count);
       begin_counter(page, description).sample(value, {{"route", key.first}, {"event_type", key.second}});
       if (description.kind.empty()) continue;
-      begin_counter(page, kFailures).sample(value, {{"route", key.first}, {"kind", description.kind}});
+      begin_counter(page, kRouteFailuresCounter).sample(value, {{"route", key.first}, {"kind", description.kind}});
     }
   }
   for (const Description& description : kHistograms) {
     const auto series = histograms_.find(description.name);
-    page.metric(kPrefix + std::string{description.name}, MetricsPage::Type::histogram, description.help);
+    page.metric(kMetricNamePrefix + std::string{description.name}, MetricsPage::Type::histogram, description.help);
     if (series == histograms_.end()) continue;
     for (const auto& [key, histogram] : series->second) {
       std::uint64_t sum = 0;
       for (std::size_t at = 0; at < histogram.buckets.size(); ++at) {
         sum += histogram.buckets[at];
         page.sample(static_cast<double>(sum),
-                    {{"route", key.first}, {"le", at < kBounds.size() ? number(kBounds[at]) : "+Inf"}}, "_bucket");
+                    {{"route", key.first},
+                     {"le", at < kBucketBoundsSeconds.size() ? format_number(kBucketBoundsSeconds[at]) : "+Inf"}},
+                    "_bucket");
       }
       page.sample(histogram.sum, {{"route", key.first}}, "_sum");
       page.sample(static_cast<double>(sum), {{"route", key.first}}, "_count");
@@ -204,12 +210,14 @@ void Metrics::write(MetricsPage& page) const {
   }
 }
 
-void Metrics::write_zeros(MetricsPage& page, std::string_view route) {
+void Metrics::write_initial_zero_counters(MetricsPage& page, std::string_view route) {
   for (const Description& description : kCounters) {
-    if (description.zero == Zero::at_start || description.zero == Zero::never) continue;
+    if (description.zero_initialization == ZeroInitialization::at_start ||
+        description.zero_initialization == ZeroInitialization::never)
+      continue;
     begin_counter(page, description).sample(0, {{"route", route}});
     if (!description.kind.empty())
-      begin_counter(page, kFailures).sample(0, {{"route", route}, {"kind", description.kind}});
+      begin_counter(page, kRouteFailuresCounter).sample(0, {{"route", route}, {"kind", description.kind}});
   }
 }
 

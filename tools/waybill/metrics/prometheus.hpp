@@ -37,12 +37,12 @@ class MetricsPage {
     std::string name{};
     Type type{};
     std::string help{};
-    Combine combine{};
+    Combine merge_policy{};
     std::vector<Sample> samples{};
   };
 
   /// Adds the metric unless the page has it. The samples that follow belong to it.
-  MetricsPage& metric(std::string_view name, Type type, std::string_view help, Combine combine = Combine::sum);
+  MetricsPage& metric(std::string_view name, Type type, std::string_view help, Combine merge_policy = Combine::sum);
   MetricsPage& sample(double value, const LabelList& labels = {}, std::string_view suffix = {});
   /// Adds a metric of another page with its samples.
   void merge(const Family& family);
@@ -85,14 +85,14 @@ class Metrics final : public ITelemetry {
   void observe(std::string_view name, const Labels& labels, std::span<const Duration> values) noexcept override;
   void write(MetricsPage& page) const;
   /// Adds the failure counters of a route at 0, because increase() does not see the first value of a series.
-  static void write_zeros(MetricsPage& page, std::string_view route);
+  static void write_initial_zero_counters(MetricsPage& page, std::string_view route);
 
  private:
   /// The buckets' upper bounds are in seconds.
-  static constexpr std::array<double, 18> kBounds{0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
-                                                  1,     2.5,    5,     10,   30,    60,   300, 3600, 86400};
+  static constexpr std::array<double, 18> kBucketBoundsSeconds{
+      0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 3600, 86400};
   struct Histogram {
-    std::array<std::uint64_t, kBounds.size() + 1> buckets{};
+    std::array<std::uint64_t, kBucketBoundsSeconds.size() + 1> buckets{};
     double sum{0};
   };
   using Key = std::pair<std::string, std::string>;  ///< A key holds the route and the event type.
@@ -112,12 +112,12 @@ class Metrics final : public ITelemetry {
 
   /// The caller holds the mutex.
   template <class Value>
-  [[nodiscard]] Value& place(Series<Value>& series, std::string_view name, const Labels& labels);
+  [[nodiscard]] Value& find_or_add_series(Series<Value>& series, std::string_view name, const Labels& labels);
 
   mutable std::mutex mutex_;
   Series<std::uint64_t> counters_;
   Series<Histogram> histograms_;
-  std::set<std::string, std::less<>> types_;  ///< These event types have series of their own.
+  std::set<std::string, std::less<>> tracked_event_types_;  ///< These event types have series of their own.
 };
 
 }  // namespace waybill::server

@@ -14,7 +14,8 @@ using Combine = MetricsPage::Combine;
 constexpr MetricsPage::Type kGauge = MetricsPage::Type::gauge;
 
 template <class Status, class Value>
-void write_each(MetricsPage& page, const std::vector<Status>& all, std::string_view label, const Value& value_of) {
+void write_sample_for_each(MetricsPage& page, const std::vector<Status>& all, std::string_view label,
+                           const Value& value_of) {
   for (const Status& one : all) page.sample(static_cast<double>(std::invoke(value_of, one)), {{label, one.name}});
 }
 
@@ -43,8 +44,8 @@ std::vector<SourceState> all_sources(const std::vector<SourceStatus>& own, const
 
 void write_routes(const std::vector<RouteStatus>& routes, const Figures* figures, MetricsPage& page) {
   if (routes.empty()) return;
-  const auto gauge = [&](std::string_view name, auto member, Combine combine, std::string_view help) {
-    write_each(page.metric(name, kGauge, help, combine), routes, "route", member);
+  const auto gauge = [&](std::string_view name, auto member, Combine merge_policy, std::string_view help) {
+    write_sample_for_each(page.metric(name, kGauge, help, merge_policy), routes, "route", member);
   };
   gauge("waybill_destination_up", &RouteStatus::up, Combine::least,
         "It is 0 while a route's destination is down, and otherwise 1.");
@@ -79,16 +80,16 @@ void write_source_states(const std::vector<SourceState>& sources, Timestamp now,
   page.metric("waybill_source_up", kGauge,
               "It is 0 while some or all of a source's messages can't be fetched, or no process reads the source.",
               Combine::least);
-  write_each(page, sources, "source",
-             [&](const SourceState& one) { return one.status == lagging || !one.is_fault(now); });
+  write_sample_for_each(page, sources, "source",
+                        [&](const SourceState& one) { return one.status == lagging || !one.is_fault(now); });
   page.metric("waybill_source_standby", kGauge,
               "It is 1 while a source is on standby because another relay is reading the same database log.",
               Combine::least);
-  write_each(page, sources, "source", [](const SourceState& one) { return one.status == standby; });
+  write_sample_for_each(page, sources, "source", [](const SourceState& one) { return one.status == standby; });
   page.metric("waybill_source_lag_seconds", kGauge,
               "Reading a source has fallen this far behind. It is 0 while reading keeps up.", Combine::most);
-  write_each(page, sources, "source",
-             [&](const SourceState& one) { return in_seconds(age_of(one.since.value_or(now), now)); });
+  write_sample_for_each(page, sources, "source",
+                        [&](const SourceState& one) { return in_seconds(age_of(one.since.value_or(now), now)); });
   const auto if_known = [&](std::string_view name, std::optional<std::uint64_t> SourceState::*member,
                             std::string_view help) {
     page.metric(name, kGauge, help, Combine::most);
@@ -106,7 +107,7 @@ void write_source_states(const std::vector<SourceState>& sources, Timestamp now,
 void write_source_counters(const std::vector<SourceStatus>& sources, MetricsPage& page) {
   if (sources.empty()) return;
   const auto counter = [&](std::string_view name, auto member, std::string_view help) {
-    write_each(page.metric(name, MetricsPage::Type::counter, help), sources, "source", member);
+    write_sample_for_each(page.metric(name, MetricsPage::Type::counter, help), sources, "source", member);
   };
   counter("waybill_source_events_total", &SourceStatus::taken, "A source has taken in this many new events.");
   counter("waybill_source_duplicates_total", &SourceStatus::repeated,
@@ -115,23 +116,23 @@ void write_source_counters(const std::vector<SourceStatus>& sources, MetricsPage
           "This many messages could not be read as events, and were stored as dead events.");
 }
 
-void write_own_relay(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
+void write_local_relay_metrics(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
   if (own.routes.empty()) return;
   page.metric("waybill_relay_ready", kGauge,
               "It is 1 while this relay can do its work, as its readiness check /readyz reports.")
       .sample(own.problem.empty() ? 1 : 0);
   page.metric("waybill_relay_last_step_age_seconds", kGauge, "The slowest worker ended its last round this long ago.")
       .sample(in_seconds(own.since_last_step));
-  for (const RouteStatus& route : own.routes) Metrics::write_zeros(page, route.name);
+  for (const RouteStatus& route : own.routes) Metrics::write_initial_zero_counters(page, route.name);
   if (figures == nullptr) return;
   for (const SubscriptionStats& one : figures->subscriptions)
-    Metrics::write_zeros(page, "subscription:" + one.subscription.name);
+    Metrics::write_initial_zero_counters(page, "subscription:" + one.subscription.name);
 }
 
 }  // namespace
 
-void write_services(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
-  write_own_relay(own, figures, page);
+void write_service_metrics(const StoreStatus& own, const Figures* figures, MetricsPage& page) {
+  write_local_relay_metrics(own, figures, page);
   write_routes(own.routes.empty() && figures != nullptr ? stored_routes(*figures) : own.routes, figures, page);
   if (figures != nullptr && figures->relays) {
     const std::vector<ListedRelay>& relays = *figures->relays;

@@ -9,6 +9,6 @@ namespace waybill::server {
 
 /// Writes the routes and sources of `own`, which is this process's service. Where that has none, it writes those that
 /// the store knows of, so that a service without metrics of its own is watched too. `figures` may be null.
-void write_services(const StoreStatus& own, const Figures* figures, MetricsPage& page);
+void write_service_metrics(const StoreStatus& own, const Figures* figures, MetricsPage& page);
 
 }  // namespace waybill::server

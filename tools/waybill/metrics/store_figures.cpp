@@ -24,26 +24,26 @@ using Type = MetricsPage::Type;
 
 using Json = nlohmann::json;
 
-constexpr std::chrono::minutes kRememberEvery{1};
-constexpr std::chrono::minutes kFindEvery{1};
-constexpr std::chrono::seconds kLongestDoubt{10};
-constexpr Pacing kRenewalPacing{20, std::chrono::seconds{2}, std::chrono::seconds{30}};
-constexpr Duration kAskPaceEvery = std::chrono::milliseconds{250};
-constexpr Duration kWaitForFresh = std::chrono::seconds{1};
+constexpr std::chrono::minutes kFiguresSaveInterval{1};
+constexpr std::chrono::minutes kFindingsRefreshInterval{1};
+constexpr std::chrono::seconds kMaxPauseAfterSlowOutlier{10};
+constexpr Pacing kSubscriptionRefreshPacing{20, std::chrono::seconds{2}, std::chrono::seconds{30}};
+constexpr Duration kPostponedRecheckInterval = std::chrono::milliseconds{250};
+constexpr Duration kMaxWaitForFreshCount = std::chrono::seconds{1};
 
 /// JSON with the last counts, by `serve`.
 constexpr Note<Json> kFiguresNote{"figures", [](std::string_view text) { return Json::parse(text, nullptr, false); },
                                   [](const Json& note) { return note.dump(); }};
 
 /// Returns 0 when there is no such file.
-double size_of(const std::string& file) {
+double file_size_or_zero(const std::string& file) {
   std::error_code none;
   const auto size = std::filesystem::file_size(file, none);
   return none ? 0 : static_cast<double>(size);
 }
 
 /// Returns the number that follows `key` in a file of /proc, if there is one.
-std::optional<double> number_in(const char* file, const std::string& key) {
+std::optional<double> read_proc_value(const char* file, const std::string& key) {
   std::ifstream stream(file);
   for (std::string word; stream >> word;)
     if (double value = 0; word == key && stream >> value) return value;
@@ -110,21 +110,22 @@ void write_file_losses(const Stats& stats, MetricsPage& page) {
 
 }  // namespace
 
-StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, Keep keep,
-                           std::vector<std::string> expected_sources, OwnStatus own)
-    : open_(std::move(open)),
+StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory, OnFiguresSaved keep,
+                           std::vector<std::string> expected_sources, GetServiceStatus own)
+    : open_store_(std::move(open)),
       file_(std::move(file)),
       log_(std::move(log)),
       expected_sources_(std::move(expected_sources)),
-      get_own_status_(std::move(own)),
+      get_service_status_(std::move(own)),
       persistence_(memory),
       on_figures_saved_(std::move(keep)) {
   (void)typical_count_time_.add(Duration{0});  // The first count may wait for a lock too.
-  counting_task_.start([this](bool /*woken*/) { return postpones_count() ? kAskPaceEvery : take_turn(); });
+  counting_task_.start(
+      [this](bool /*woken*/) { return should_postpone_count() ? kPostponedRecheckInterval : refresh_and_schedule(); });
 }
 
 // A large store is counted minutes apart, but whether a subscription is down costs little to read at any size.
-Duration StoreFigures::take_turn() {
+Duration StoreFigures::refresh_and_schedule() {
   const auto has_subscriptions = [this] {
     const auto figures = last_count();
     return figures != nullptr && !figures->subscriptions.empty() && problem().empty();
@@ -138,26 +139,26 @@ Duration StoreFigures::take_turn() {
   if (counts)
     next_count_at_ =
         ended + std::max(pause_after_count(typical_count_time_.add(took), rows_counted(last_count().get())),
-                         std::min<Duration>(took, kLongestDoubt));
+                         std::min<Duration>(took, kMaxPauseAfterSlowOutlier));
   const Duration pause = std::max(next_count_at_ - ended, Duration{0});
   if (!has_subscriptions()) return pause;
-  return std::min(pause, kRenewalPacing.pause_after(counts ? Duration{0} : took));
+  return std::min(pause, kSubscriptionRefreshPacing.pause_after(counts ? Duration{0} : took));
 }
 
 Duration pause_after_count(Duration took, std::uint64_t rows) {
   constexpr std::uint64_t kRowsPerSecond = 2000;
-  constexpr std::uint64_t kMostSeconds = 600;
-  const Duration longest = std::chrono::seconds(took < std::chrono::seconds{1}
-                                                    ? std::clamp<std::uint64_t>(rows / kRowsPerSecond, 10, kMostSeconds)
-                                                    : kMostSeconds);
+  constexpr std::uint64_t kMaxPauseSeconds = 600;
+  const Duration longest = std::chrono::seconds(
+      took < std::chrono::seconds{1} ? std::clamp<std::uint64_t>(rows / kRowsPerSecond, 10, kMaxPauseSeconds)
+                                     : kMaxPauseSeconds);
   return Pacing{100, std::chrono::seconds{1}, longest}.pause_after(took);
 }
 
-bool StoreFigures::postpones_count() {
-  const IdlePace pace = own_status().pace;
+bool StoreFigures::should_postpone_count() {
+  const IdlePace pace = service_status().pace;
   const Duration now = steady_time();
   const std::lock_guard lock(mutex_);
-  if (!std::exchange(is_count_requested_, false) && pace.is_slow() && problem_.empty() &&
+  if (!std::exchange(is_count_requested_, false) && pace.is_slow() && last_count_error_.empty() &&
       now - counted_at_ < pace.count()) {
     is_count_postponed_ = true;
     return true;
@@ -169,13 +170,13 @@ bool StoreFigures::postpones_count() {
 void StoreFigures::refresh(bool counts_anew) noexcept {
   std::string problem;
   try {
-    if (store_ == nullptr) store_ = open_();
+    if (store_ == nullptr) store_ = open_store_();
     if (persistence_ == Memory::store && last_count() == nullptr) load_saved_figures();
     StoreCounts counts = counts_anew ? count_store(*store_) : static_cast<const StoreCounts&>(*last_count());
     if (!counts_anew) renew_subscriptions(*store_, counts);
     if (const auto now = std::chrono::steady_clock::now(); now >= next_findings_at_) {
       findings_ = writer_findings(*store_);
-      next_findings_at_ = now + kFindEvery;
+      next_findings_at_ = now + kFindingsRefreshInterval;
     }
     counts.findings = findings_;
     publish(read_figures(*store_, expected_sources_, std::move(counts)));
@@ -186,8 +187,8 @@ void StoreFigures::refresh(bool counts_anew) noexcept {
   }
   if (problem.empty()) return;
   const std::lock_guard lock(mutex_);
-  if (problem_.empty() && log_) log_(LogLevel::warning, "counting the store's events: " + problem);
-  problem_ = std::move(problem);
+  if (last_count_error_.empty() && log_) log_(LogLevel::warning, "counting the store's events: " + problem);
+  last_count_error_ = std::move(problem);
   is_count_postponed_ = false;
   count_finished_.notify_all();
 }
@@ -196,7 +197,7 @@ void StoreFigures::publish(std::shared_ptr<const Figures> figures) {
   const std::lock_guard lock(mutex_);
   timeline_.add(figures->time, figures->stats);
   latest_ = std::move(figures);
-  problem_.clear();
+  last_count_error_.clear();
   is_count_postponed_ = false;
   count_finished_.notify_all();
 }
@@ -206,7 +207,7 @@ void StoreFigures::load_saved_figures() {
   const Json note = kFiguresNote.read(*store_);
   if (!note.is_object()) return;
   StoreCounts counts;
-  std::vector<Timeline::Row> timeline;
+  std::vector<ActivityTimeline::Row> timeline;
   try {
     Stats& stats = counts.stats;
     counts.time = Timestamp{Duration{note.at("time").get<std::int64_t>()}};
@@ -235,7 +236,7 @@ void StoreFigures::load_saved_figures() {
 
 void StoreFigures::save_figures_if_due() {
   const auto figures = last_count();
-  if (figures->time < last_saved_at_ + kRememberEvery) return;
+  if (figures->time < last_saved_at_ + kFiguresSaveInterval) return;
   last_saved_at_ = figures->time;
   const Stats& stats = figures->stats;
   Json note{{"time", figures->time.time_since_epoch().count()},
@@ -259,7 +260,7 @@ void StoreFigures::save_figures_if_due() {
 std::shared_ptr<const Figures> StoreFigures::latest(Duration patience) const {
   std::unique_lock lock(mutex_);
   is_count_requested_ = true;
-  count_finished_.wait_for(lock, kWaitForFresh, [this] { return !is_count_postponed_; });
+  count_finished_.wait_for(lock, kMaxWaitForFreshCount, [this] { return !is_count_postponed_; });
   count_finished_.wait_for(lock, patience, [this] { return latest_ != nullptr; });
   return latest_;
 }
@@ -276,23 +277,24 @@ std::vector<Activity> StoreFigures::activity(std::chrono::minutes step, std::siz
 
 std::string StoreFigures::problem() const {
   const std::lock_guard lock(mutex_);
-  return problem_;
+  return last_count_error_;
 }
 
 HealthVerdict StoreFigures::judge(const HealthFacts& facts) const {
   const std::string failure = problem();
-  return failure.empty() ? judge_health(facts, own_status()) : unknown_health(failure, own_status());
+  return failure.empty() ? judge_health(facts, service_status()) : unknown_health(failure, service_status());
 }
 
-void StoreFigures::write_file(MetricsPage& page) const {
+void StoreFigures::write_sqlite_file_metrics(MetricsPage& page) const {
   if (file_.path.empty()) return;
   const auto gauge = [&page](std::string_view name, std::string_view help, double value) {
     page.metric(name, Type::gauge, help).sample(value);
   };
-  gauge("waybill_store_file_bytes", "The SQLite file has this size.", size_of(file_.path));
+  gauge("waybill_store_file_bytes", "The SQLite file has this size.", file_size_or_zero(file_.path));
   std::error_code is_gone;
   const std::string target = std::filesystem::canonical(file_.path, is_gone).string();  // The path may be a link.
-  gauge("waybill_store_wal_bytes", "SQLite's write-ahead log has this size.", is_gone ? 0 : size_of(target + "-wal"));
+  gauge("waybill_store_wal_bytes", "SQLite's write-ahead log has this size.",
+        is_gone ? 0 : file_size_or_zero(target + "-wal"));
   if (file_.syncs != nullptr)
     page.metric("waybill_store_syncs_total", Type::counter,
                 "This process has made SQLite sync this often. A checkpoint takes three syncs, and a commit takes one "
@@ -316,9 +318,9 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
   page.metric("waybill_store_up", Type::gauge,
               "It is 1 if the last query that counts the store's events succeeded, and otherwise 0.")
       .sample(problem().empty() ? 1 : 0);
-  write_file(page);
+  write_sqlite_file_metrics(page);
   const auto figures = last_count();
-  write_services(own, figures.get(), page);
+  write_service_metrics(own, figures.get(), page);
   write_verdict(figures == nullptr ? HealthLevel::unknown : judge(*figures).delivery, page);
   if (figures == nullptr) return;
   const Stats& stats = figures->stats;
@@ -363,10 +365,10 @@ void StoreFigures::write(MetricsPage& page, const StoreStatus& own) const {
   page.metric("waybill_store_counted_timestamp_seconds", Type::gauge,
               "The store's events were last counted at this time.")
       .sample(in_seconds(figures->time.time_since_epoch()));
-  write_subscriptions(figures->subscriptions, figures->time, page);
+  write_subscription_metrics(figures->subscriptions, figures->time, page);
 }
 
-void write_process(MetricsPage& page) {
+void write_process_metrics(MetricsPage& page) {
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
   const auto cpu = [](const timeval& time) {
@@ -374,7 +376,7 @@ void write_process(MetricsPage& page) {
   };
   page.metric("process_cpu_seconds_total", Type::counter, "The process has used this much user and system time.")
       .sample(cpu(usage.ru_utime) + cpu(usage.ru_stime));
-  if (const auto kilobytes = number_in("/proc/self/status", "VmRSS:"))
+  if (const auto kilobytes = read_proc_value("/proc/self/status", "VmRSS:"))
     page.metric("process_resident_memory_bytes", Type::gauge, "The process has this much resident memory.")
         .sample(*kilobytes * 1024);
   std::error_code none;
@@ -382,7 +384,7 @@ void write_process(MetricsPage& page) {
   if (!none)
     page.metric("process_open_fds", Type::gauge, "The process has this many files and sockets open.")
         .sample(static_cast<double>(std::distance(begin(files), end(files))));
-  if (const auto bytes = number_in("/proc/self/io", "write_bytes:"))
+  if (const auto bytes = read_proc_value("/proc/self/io", "write_bytes:"))
     page.metric("waybill_process_written_bytes_total", Type::counter,
                 "The process has caused this many bytes to be written to disks.")
         .sample(*bytes);

@@ -46,21 +46,23 @@ class StoreFigures {
   /// count, which takes long in a large store, and continues the timeline.
   enum class Memory { none, store };
   /// Is called whenever the figures are saved, to save more. It may throw StorageError.
-  using Keep = std::function<void(IEventRepository&, const Figures&)>;
+  using OnFiguresSaved = std::function<void(IEventRepository&, const Figures&)>;
   /// Returns the status of the relay in this process. While that relay is idle and polls less often, the store is
   /// counted less often too, unless somebody calls latest().
-  using OwnStatus = std::function<StoreStatus()>;
-  StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, Keep keep = {},
-               std::vector<std::string> expected_sources = {}, OwnStatus own = {});
+  using GetServiceStatus = std::function<StoreStatus()>;
+  StoreFigures(OpenRepository open, StoreFile file, LogSink log, Memory memory = Memory::none, OnFiguresSaved keep = {},
+               std::vector<std::string> expected_sources = {}, GetServiceStatus own = {});
 
   [[nodiscard]] const StoreFile& file() const noexcept { return file_; }
   [[nodiscard]] const std::vector<std::string>& expected_sources() const noexcept { return expected_sources_; }
-  [[nodiscard]] StoreStatus own_status() const { return get_own_status_ ? get_own_status_() : StoreStatus{}; }
+  [[nodiscard]] StoreStatus service_status() const {
+    return get_service_status_ ? get_service_status_() : StoreStatus{};
+  }
 
   /// Waits up to `patience` for the first count, and returns nullptr if there is none by then. If counts have slowed
   /// down, it waits a moment for a new one.
   [[nodiscard]] std::shared_ptr<const Figures> latest(Duration patience = Duration{0}) const;
-  /// Returns what has happened in each of the last `count` periods. See `Timeline`.
+  /// Returns what has happened in each of the last `count` periods. See `ActivityTimeline`.
   [[nodiscard]] std::vector<Activity> activity(std::chrono::minutes step, std::size_t count) const;
   /// Returns why the last count failed, or an empty text if it succeeded.
   [[nodiscard]] std::string problem() const;
@@ -70,23 +72,23 @@ class StoreFigures {
   void write(MetricsPage& page, const StoreStatus& own = {}) const;
 
  private:
-  [[nodiscard]] bool postpones_count();
+  [[nodiscard]] bool should_postpone_count();
   [[nodiscard]] std::shared_ptr<const Figures> last_count() const;
-  [[nodiscard]] Duration take_turn();
+  [[nodiscard]] Duration refresh_and_schedule();
   void refresh(bool counts_anew) noexcept;
   void publish(std::shared_ptr<const Figures> figures);
   void load_saved_figures();
   void save_figures_if_due();
-  void write_file(MetricsPage& page) const;
+  void write_sqlite_file_metrics(MetricsPage& page) const;
 
-  const OpenRepository open_;
+  const OpenRepository open_store_;
   const StoreFile file_;
   const LogSink log_;
   const std::vector<std::string> expected_sources_;
-  const OwnStatus get_own_status_;
+  const GetServiceStatus get_service_status_;
   // These belong to the thread that counts.
   Memory persistence_;
-  Keep on_figures_saved_;
+  OnFiguresSaved on_figures_saved_;
   std::unique_ptr<IEventRepository> store_;
   Timestamp last_saved_at_{};
   TypicalCost typical_count_time_;
@@ -98,8 +100,8 @@ class StoreFigures {
   mutable std::mutex mutex_;
   mutable std::condition_variable count_finished_;
   std::shared_ptr<const Figures> latest_;
-  Timeline timeline_;
-  std::string problem_;
+  ActivityTimeline timeline_;
+  std::string last_count_error_;
   bool is_count_postponed_{false};          ///< A count is overdue, because the relay is idle.
   mutable bool is_count_requested_{false};  ///< Somebody has asked for latest() since the last count.
   PeriodicTask counting_task_;              ///< The task comes last, so that it ends first.
@@ -110,6 +112,6 @@ class StoreFigures {
 [[nodiscard]] Duration pause_after_count(Duration took, std::uint64_t rows = 0);
 
 /// Writes this process's memory, open files, processor time and written bytes, under Prometheus' usual names.
-void write_process(MetricsPage& page);
+void write_process_metrics(MetricsPage& page);
 
 }  // namespace waybill::server

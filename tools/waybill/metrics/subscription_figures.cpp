@@ -6,7 +6,7 @@
 
 namespace waybill::server {
 
-void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp time, MetricsPage& page) {
+void write_subscription_metrics(const std::vector<SubscriptionStats>& all, Timestamp time, MetricsPage& page) {
   if (all.empty()) return;
   using Count = std::pair<std::string_view, std::uint64_t SubscriptionStats::*>;
   const auto counts = [&](std::string_view label, std::initializer_list<Count> kinds) {

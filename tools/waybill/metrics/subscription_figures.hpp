@@ -9,6 +9,6 @@
 namespace waybill::server {
 
 /// Writes nothing when there are none. `time` is when they were counted.
-void write_subscriptions(const std::vector<SubscriptionStats>& all, Timestamp time, MetricsPage& page);
+void write_subscription_metrics(const std::vector<SubscriptionStats>& all, Timestamp time, MetricsPage& page);
 
 }  // namespace waybill::server

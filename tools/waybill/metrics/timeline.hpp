@@ -24,9 +24,9 @@ struct Activity {
 
 /// Keeps the counts at the beginning of each minute, for two days. What happens between two counts, which are far
 /// apart in a large store, is assigned to the minute of the later one. Thread-compatible.
-class Timeline {
+class ActivityTimeline {
  public:
-  static constexpr std::chrono::hours kReach{48};
+  static constexpr std::chrono::hours kHistoryLength{48};
 
   void add(Timestamp time, const Stats& stats);
   /// Returns the periods up to that of the last count, earliest first. Those before the first count are left out.
@@ -49,7 +49,7 @@ class Timeline {
   };
   [[nodiscard]] const Sample& at(Timestamp time) const;
 
-  std::deque<Sample> minutes_;  ///< The queue holds the first sample of each minute.
+  std::deque<Sample> samples_by_minute_;  ///< The queue holds the first sample of each minute.
   Sample latest_{};
 };
 

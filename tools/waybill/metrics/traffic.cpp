@@ -9,9 +9,10 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::array<std::string_view, 5> kClasses{"1xx", "2xx", "3xx", "4xx", "5xx"};
-constexpr std::array<std::string_view, 3> kResults{"inserted", "duplicate", "conflict"};  // See AppendStatus.
-constexpr std::chrono::seconds kRefusalHolds{30};
+constexpr std::array<std::string_view, 5> kHttpStatusClasses{"1xx", "2xx", "3xx", "4xx", "5xx"};
+constexpr std::array<std::string_view, 3> kAppendResultLabels{"inserted", "duplicate",
+                                                              "conflict"};  // See AppendStatus.
+constexpr std::chrono::seconds kAppendErrorLifetime{30};
 
 class CountingStore final : public ForwardingRepository {
  public:
@@ -21,10 +22,10 @@ class CountingStore final : public ForwardingRepository {
   std::vector<AppendResult> append(std::span<const NewEvent> events) override {
     try {
       std::vector<AppendResult> results = inner_->append(events);
-      traffic_.taken(results);
+      traffic_.count_append_results(results);
       return results;
     } catch (const StorageError& error) {
-      traffic_.refused(error);
+      traffic_.record_append_failure(error);
       throw;
     }
   }
@@ -36,41 +37,44 @@ class CountingStore final : public ForwardingRepository {
 }  // namespace
 
 Traffic::Traffic(LogSink log)
-    : requests_({"waybill_http_requests_total",
-                 "This many requests were answered with an HTTP status of this class, such as 2xx.", "code", kClasses}),
-      events_({"waybill_events_taken_total",
-               "This many events came in over HTTP, by result: inserted, duplicate, or conflict (a stored event has "
-               "the same event_no but other content).",
-               "result", kResults}),
+    : responses_by_status_({"waybill_http_requests_total",
+                            "This many requests were answered with an HTTP status of this class, such as 2xx.", "code",
+                            kHttpStatusClasses}),
+      events_by_result_(
+          {"waybill_events_taken_total",
+           "This many events came in over HTTP, by result: inserted, duplicate, or conflict (a stored event has "
+           "the same event_no but other content).",
+           "result", kAppendResultLabels}),
       log_(std::move(log)) {}
 
-void Traffic::answered(unsigned status) noexcept { requests_.add(std::clamp(status / 100, 1U, 5U) - 1); }
+void Traffic::answered(unsigned status) noexcept { responses_by_status_.add(std::clamp(status / 100, 1U, 5U) - 1); }
 
-void Traffic::taken(std::span<const AppendResult> results) noexcept {
-  for (const AppendResult& result : results) events_.add(static_cast<std::size_t>(result.status));
+void Traffic::count_append_results(std::span<const AppendResult> results) noexcept {
+  for (const AppendResult& result : results) events_by_result_.add(static_cast<std::size_t>(result.status));
   const auto is_inserted = [](const AppendResult& result) { return result.status == AppendStatus::inserted; };
   const std::lock_guard lock{mutex_};
-  if (refusal_ && std::any_of(results.begin(), results.end(), is_inserted)) refusal_.reset();
+  if (recent_append_error_ && std::any_of(results.begin(), results.end(), is_inserted)) recent_append_error_.reset();
 }
 
-void Traffic::refused(const StorageError& error) {
+void Traffic::record_append_failure(const StorageError& error) {
   const ErrorCode code = error.code();
   if (code == ErrorCode::invalid) return;  // The error is the sender's mistake, and the sender gets the error.
   log_.tell(LogLevel::warning, "the store takes no events (" + std::string{to_string(code)} + "): " + error.what());
   if (code != ErrorCode::full && code != ErrorCode::denied) return;  // Other errors pass, or fail reads too.
   const std::lock_guard lock{mutex_};
-  refusal_ = code;
-  refused_at_ = std::chrono::steady_clock::now();
+  recent_append_error_ = code;
+  append_failed_at_ = std::chrono::steady_clock::now();
 }
 
-std::optional<ErrorCode> Traffic::refusal() const {
+std::optional<ErrorCode> Traffic::recent_append_error() const {
   const std::lock_guard lock{mutex_};
-  return std::chrono::steady_clock::now() - refused_at_ < kRefusalHolds ? refusal_ : std::nullopt;
+  return std::chrono::steady_clock::now() - append_failed_at_ < kAppendErrorLifetime ? recent_append_error_
+                                                                                     : std::nullopt;
 }
 
 void Traffic::write(MetricsPage& page) const {
-  requests_.write(page);
-  events_.write(page);
+  responses_by_status_.write(page);
+  events_by_result_.write(page);
 }
 
 std::unique_ptr<IEventRepository> count_events(std::unique_ptr<IEventRepository> store, Traffic& traffic) {

@@ -18,21 +18,21 @@ class Traffic {
  public:
   explicit Traffic(LogSink log = {});
   void answered(unsigned status) noexcept;
-  void taken(std::span<const AppendResult> results) noexcept;
+  void count_append_results(std::span<const AppendResult> results) noexcept;
   /// Records and logs that the store has rejected a batch of events.
-  void refused(const StorageError& error);
+  void record_append_failure(const StorageError& error);
   /// Returns why the store rejects events although it can be read. That lasts until an event is inserted, but 30
   /// seconds at most, because a server that is not ready may get no more events.
-  [[nodiscard]] std::optional<ErrorCode> refusal() const;
+  [[nodiscard]] std::optional<ErrorCode> recent_append_error() const;
   void write(MetricsPage& page) const;
 
  private:
-  Counter requests_;
-  Counter events_;
-  SparseLog log_;
+  Counter responses_by_status_;
+  Counter events_by_result_;
+  RateLimitedLog log_;
   mutable std::mutex mutex_;
-  std::optional<ErrorCode> refusal_;
-  std::chrono::steady_clock::time_point refused_at_;
+  std::optional<ErrorCode> recent_append_error_;
+  std::chrono::steady_clock::time_point append_failed_at_;
 };
 
 /// Wraps the store so that each appended event is counted. `traffic` must outlive it.

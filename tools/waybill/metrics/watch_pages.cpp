@@ -24,7 +24,7 @@ HttpResponse WatchPages::metrics(const HttpRequest& request) const {
   }
   MetricsPage page;
   sources_.write(page);
-  write_process(page);
+  write_process_metrics(page);
   return {200, page.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }
 

@@ -21,8 +21,9 @@ curl_socket_t open_private_socket(void* /*data*/, curlsocktype /*purpose*/, curl
 
 }  // namespace
 
-Collector::Collector(const Target& target, Duration timeout, std::function<bool()> gives_up, LogSink log)
-    : name_(redact_url(target.url)), should_abort_(std::move(gives_up)), log_(std::move(log)) {
+CollectorClient::CollectorClient(const CollectorEndpoint& target, Duration timeout, std::function<bool()> should_abort,
+                                 LogSink log)
+    : redacted_url_(redact_url(target.url)), should_abort_(std::move(should_abort)), log_(std::move(log)) {
   if (!curl_) throw ConfigError("--otlp: libcurl does not start");
   add_header("Content-Type: application/json");
   add_header("Expect:");
@@ -47,8 +48,8 @@ Collector::Collector(const Target& target, Duration timeout, std::function<bool(
   if (!target.key_file.empty()) set(CURLOPT_SSLKEY, target.key_file.c_str());
 }
 
-Reply Collector::post(const std::string& body) {
-  answer_.clear();
+PostResult CollectorClient::post(const std::string& body) {
+  response_body_.clear();
   set(CURLOPT_POSTFIELDS, body.c_str());
   if (const CURLcode code = curl_easy_perform(curl_.get()); code != CURLE_OK) {
     log_if_state_changed(code == CURLE_ABORTED_BY_CALLBACK ? "no answer in time" : curl_easy_strerror(code));
@@ -57,7 +58,7 @@ Reply Collector::post(const std::string& body) {
   long status = 0;
   curl_easy_getinfo(curl_.get(), CURLINFO_RESPONSE_CODE, &status);
   if (status / 100 == 2) {
-    log_if_state_changed(partial_failure(answer_));
+    log_if_state_changed(partial_failure(response_body_));
     return {true, std::nullopt};
   }
   log_if_state_changed("HTTP " + std::to_string(status));          // The answer is left out, as it may repeat a key.
@@ -67,28 +68,28 @@ Reply Collector::post(const std::string& body) {
   return {false, std::chrono::seconds{std::clamp<curl_off_t>(seconds, 0, 3600)}};
 }
 
-void Collector::add_header(const std::string& line) {
+void CollectorClient::add_header(const std::string& line) {
   headers_.reset(curl_slist_append(headers_.release(), line.c_str()));
 }
 
-void Collector::log_if_state_changed(const std::string& problem) {
-  if (failing_ == !problem.empty()) return;
-  failing_ = !failing_;
-  if (failing_)
-    log_(LogLevel::warning, "OpenTelemetry: " + name_ + " fails: " + problem + "; events are not affected");
+void CollectorClient::log_if_state_changed(const std::string& problem) {
+  if (is_failing_ == !problem.empty()) return;
+  is_failing_ = !is_failing_;
+  if (is_failing_)
+    log_(LogLevel::warning, "OpenTelemetry: " + redacted_url_ + " fails: " + problem + "; events are not affected");
   else
-    log_(LogLevel::info, "OpenTelemetry: " + name_ + " works again");
+    log_(LogLevel::info, "OpenTelemetry: " + redacted_url_ + " works again");
 }
 
-std::size_t Collector::on_response_bytes(char* bytes, std::size_t /*size*/, std::size_t count, void* self) {
+std::size_t CollectorClient::on_response_bytes(char* bytes, std::size_t /*size*/, std::size_t count, void* self) {
   constexpr std::size_t kLongestAnswer = 4096;
-  std::string& answer = static_cast<Collector*>(self)->answer_;
+  std::string& answer = static_cast<CollectorClient*>(self)->response_body_;
   answer.append(bytes, std::min(count, kLongestAnswer - answer.size()));
   return count;
 }
 
-int Collector::on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<Collector*>(self)->should_abort_() ? 1 : 0;
+int CollectorClient::on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+  return static_cast<CollectorClient*>(self)->should_abort_() ? 1 : 0;
 }
 
 }  // namespace waybill::otlp

@@ -13,20 +13,20 @@
 
 namespace waybill::otlp {
 
-struct Reply {
-  bool taken{false};
-  std::optional<Duration> again{};  ///< If it is set, the request may be repeated after this time.
+struct PostResult {
+  bool is_accepted{false};
+  std::optional<Duration> retry_after{};  ///< If it is set, the request may be repeated after this time.
 };
 
 /// Posts requests, and logs when they begin to fail and when they pass again. Thread-confined.
-class Collector {
+class CollectorClient {
  public:
-  /// A request ends within a second of `gives_up` saying so. Throws ConfigError.
-  Collector(const Target& target, Duration timeout, std::function<bool()> gives_up, LogSink log);
-  Collector(const Collector&) = delete;
-  Collector& operator=(const Collector&) = delete;
+  /// A request ends within a second of `should_abort` saying so. Throws ConfigError.
+  CollectorClient(const CollectorEndpoint& target, Duration timeout, std::function<bool()> should_abort, LogSink log);
+  CollectorClient(const CollectorClient&) = delete;
+  CollectorClient& operator=(const CollectorClient&) = delete;
 
-  Reply post(const std::string& body);
+  PostResult post(const std::string& body);
 
  private:
   template <class Value>
@@ -38,11 +38,11 @@ class Collector {
   static std::size_t on_response_bytes(char* bytes, std::size_t size, std::size_t count, void* self);
   static int on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t);
 
-  const std::string name_;
+  const std::string redacted_url_;
   const std::function<bool()> should_abort_;
   const LogSink log_;
-  std::string answer_;
-  bool failing_{false};
+  std::string response_body_;
+  bool is_failing_{false};
   std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers_{nullptr, curl_slist_free_all};
   std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
 };

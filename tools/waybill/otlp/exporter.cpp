@@ -17,21 +17,21 @@ namespace waybill::otlp {
 Exporter::Exporter(Settings settings, LogSink log)
     : settings_(std::move(settings)),
       log_(std::move(log)),
-      spans_per_request_(std::min<std::size_t>(512, settings_.most_spans)) {
-  const auto gives_up = [this] { return is_overdue(); };
-  if (settings_.traces) trace_collector_.emplace(*settings_.traces, settings_.timeout, gives_up, log_);
-  if (settings_.metrics) metric_collector_.emplace(*settings_.metrics, settings_.timeout, gives_up, log_);
+      spans_per_request_(std::min<std::size_t>(512, settings_.max_queued_spans)) {
+  const auto should_abort = [this] { return is_past_stop_deadline(); };
+  if (settings_.traces) trace_collector_.emplace(*settings_.traces, settings_.timeout, should_abort, log_);
+  if (settings_.metrics) metric_collector_.emplace(*settings_.metrics, settings_.timeout, should_abort, log_);
 }
 
-std::size_t Exporter::room() const {
+std::size_t Exporter::free_queue_capacity() const {
   const std::lock_guard lock(mutex_);
-  return settings_.most_spans - queue_.size();
+  return settings_.max_queued_spans - queue_.size();
 }
 
 void Exporter::add(std::vector<Span> spans, std::size_t sampled) {
   const std::lock_guard lock(mutex_);
   const std::size_t before = queue_.size();
-  spans.resize(std::min(spans.size(), settings_.most_spans - before));
+  spans.resize(std::min(spans.size(), settings_.max_queued_spans - before));
   std::move(spans.begin(), spans.end(), std::back_inserter(queue_));
   dropped_spans_ += sampled - spans.size();
   if (before < spans_per_request_ && queue_.size() >= spans_per_request_) changed_.notify_one();
@@ -45,7 +45,7 @@ void Exporter::start(cli::Observer::WriteMetrics write) {
 void Exporter::stop() {
   {
     const std::lock_guard lock(mutex_);
-    deadline_ = Clock::now() + settings_.last_wait;
+    stop_deadline_ = Clock::now() + settings_.shutdown_flush_timeout;
   }
   changed_.notify_one();
   thread_.join();
@@ -54,12 +54,12 @@ void Exporter::stop() {
 void Exporter::run() {
   try {
     send_until_stopped();
-    while (unsent_span_count() > 0 && !is_overdue()) {
+    while (unsent_span_count() > 0 && !is_past_stop_deadline()) {
       send_spans();
       if (spans_in_request_ > 0) break;
     }
     dropped_spans_ += unsent_span_count();
-    if (!is_overdue()) send_metrics();
+    if (!is_past_stop_deadline()) send_metrics();
     log_dropped_spans();
   } catch (const std::exception& error) {
     log_(LogLevel::error, std::string{"OpenTelemetry: nothing more is exported: "} + error.what());
@@ -67,7 +67,7 @@ void Exporter::run() {
 }
 
 void Exporter::send_until_stopped() {
-  Clock::time_point spans_due = Clock::now() + settings_.span_delay;
+  Clock::time_point spans_due = Clock::now() + settings_.span_batch_delay;
   Clock::time_point metrics_due = Clock::now() + settings_.metric_interval;
   while (wait_until(std::min(spans_due, metrics_due))) {
     if (spans_in_request_ == 0 || Clock::now() >= spans_due) spans_due = send_spans();
@@ -80,13 +80,13 @@ void Exporter::send_until_stopped() {
 
 bool Exporter::wait_until(Clock::time_point time) {
   std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, time,
-                      [this] { return deadline_ || (spans_in_request_ == 0 && queue_.size() >= spans_per_request_); });
-  return !deadline_;
+  changed_.wait_until(
+      lock, time, [this] { return stop_deadline_ || (spans_in_request_ == 0 && queue_.size() >= spans_per_request_); });
+  return !stop_deadline_;
 }
 
 Exporter::Clock::time_point Exporter::send_spans() {
-  if (!trace_collector_ || unsent_span_count() == 0) return Clock::now() + settings_.span_delay;
+  if (!trace_collector_ || unsent_span_count() == 0) return Clock::now() + settings_.span_batch_delay;
   if (spans_in_request_ == 0) {
     std::vector<Span> spans;
     spans.reserve(spans_per_request_);
@@ -94,18 +94,18 @@ Exporter::Clock::time_point Exporter::send_spans() {
     for (; !queue_.empty() && spans.size() < spans_per_request_; queue_.pop_front())
       spans.push_back(std::move(queue_.front()));
     lock.unlock();
-    request_ = traces_message(settings_.resource, spans);
+    pending_request_body_ = traces_message(settings_.resource, spans);
     spans_in_request_ = spans.size();
     backoff_ = Duration{0};
   }
-  const Reply reply = trace_collector_->post(request_);
-  if (reply.again) {
+  const PostResult reply = trace_collector_->post(pending_request_body_);
+  if (reply.retry_after) {
     backoff_ = std::clamp<Duration>(2 * backoff_, std::chrono::milliseconds{250}, std::chrono::seconds{30});
-    return Clock::now() + std::max(backoff_, *reply.again);
+    return Clock::now() + std::max(backoff_, *reply.retry_after);
   }
-  if (!reply.taken) dropped_spans_ += spans_in_request_;
+  if (!reply.is_accepted) dropped_spans_ += spans_in_request_;
   spans_in_request_ = 0;
-  return Clock::now() + settings_.span_delay;
+  return Clock::now() + settings_.span_batch_delay;
 }
 
 // Metrics are not sent again, because they are cumulative and the next export covers them.
@@ -113,11 +113,11 @@ void Exporter::send_metrics() {
   if (!metric_collector_ || !write_metrics_) return;
   server::MetricsPage page;
   write_metrics_(page);
-  server::write_process(page);
+  server::write_process_metrics(page);
   page.metric("waybill_spans_dropped_total", server::MetricsPage::Type::counter,
               "Spans that found the queue full, or whose request the collector refused.")
       .sample(static_cast<double>(dropped_spans_));
-  metric_collector_->post(metrics_message(settings_.resource, page, {started_, SystemClock{}.now()}));
+  metric_collector_->post(metrics_message(settings_.resource, page, {start_time_, SystemClock{}.now()}));
 }
 
 std::size_t Exporter::unsent_span_count() const {
@@ -125,9 +125,9 @@ std::size_t Exporter::unsent_span_count() const {
   return spans_in_request_ + queue_.size();
 }
 
-bool Exporter::is_overdue() const {
+bool Exporter::is_past_stop_deadline() const {
   const std::lock_guard lock(mutex_);
-  return deadline_ && Clock::now() >= *deadline_;
+  return stop_deadline_ && Clock::now() >= *stop_deadline_;
 }
 
 void Exporter::log_dropped_spans() {

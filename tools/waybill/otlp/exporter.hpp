@@ -27,12 +27,12 @@ class Exporter {
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
   /// Returns how many spans the queue would take now, so that no more need to be made.
-  [[nodiscard]] std::size_t room() const;
+  [[nodiscard]] std::size_t free_queue_capacity() const;
   /// Queues the spans that fit and counts the rest as dropped. `sampled` includes those that were not even made.
   void add(std::vector<Span> spans, std::size_t sampled);
 
   void start(cli::Observer::WriteMetrics write);
-  /// Sends what is left, for Settings::last_wait at most.
+  /// Sends what is left, for Settings::shutdown_flush_timeout at most.
   void stop();
 
  private:
@@ -46,25 +46,25 @@ class Exporter {
   Clock::time_point send_spans();
   void send_metrics();
   [[nodiscard]] std::size_t unsent_span_count() const;
-  [[nodiscard]] bool is_overdue() const;
+  [[nodiscard]] bool is_past_stop_deadline() const;
   void log_dropped_spans();
 
   const Settings settings_;
   const LogSink log_;
   const std::size_t spans_per_request_;
-  const Timestamp started_{SystemClock{}.now()};
+  const Timestamp start_time_{SystemClock{}.now()};
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Span> queue_;
-  std::optional<Clock::time_point> deadline_;  ///< The deadline is set by stop().
+  std::optional<Clock::time_point> stop_deadline_;  ///< The deadline is set by stop().
   std::atomic<std::uint64_t> dropped_spans_{0};
 
   // Only the sending thread uses the following.
-  std::optional<Collector> trace_collector_;
-  std::optional<Collector> metric_collector_;
+  std::optional<CollectorClient> trace_collector_;
+  std::optional<CollectorClient> metric_collector_;
   cli::Observer::WriteMetrics write_metrics_;
-  std::string request_;
+  std::string pending_request_body_;
   std::size_t spans_in_request_{0};  ///< So many spans belong to a request that is to be sent again.
   Duration backoff_{0};
   std::uint64_t logged_dropped_spans_{0};  ///< So many dropped spans have been logged.

@@ -30,31 +30,31 @@ Json attributes_of(const Pairs& pairs) {
 }
 
 /// `signal` is Spans or Metrics, `member` the list of them with its key.
-std::string request_of(const std::string& signal, const NamedTexts& resource, const std::string& member) {
+std::string export_request_json(const std::string& signal, const StringMap& resource, const std::string& member) {
   return R"({"resource)" + signal + R"(":[{"resource":{"attributes":)" + to_valid_utf8_json(attributes_of(resource)) +
          R"(},"scope)" + signal + R"(":[{"scope":{"name":"waybill"},)" + member + "}]}]}";
 }
 
 // Spans are written as text, without a tree: there are two for each event, and the workers need the processor.
 
-void put_string(std::string& out, std::string_view text) {
+void append_json_string(std::string& out, std::string_view text) {
   if (std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; }))
     out.append(1, '"').append(text).append(1, '"');
   else
     out += to_valid_utf8_json(std::string{text});
 }
 
-void put_hex(std::string& out, std::uint64_t value) {
+void append_hex(std::string& out, std::uint64_t value) {
   for (unsigned shift = 64; shift > 0; shift -= 4) out += "0123456789abcdef"[(value >> (shift - 4)) & 15U];
 }
 
-void put_attribute(std::string& out, std::string_view key, std::string_view text) {
+void append_attribute(std::string& out, std::string_view key, std::string_view text) {
   if (text.empty()) return;
-  put_string(out.append(R"(,{"key":")").append(key).append(R"(","value":{"stringValue":)"), text);
+  append_json_string(out.append(R"(,{"key":")").append(key).append(R"(","value":{"stringValue":)"), text);
   out += "}}";
 }
 
-void put_attribute(std::string& out, std::string_view key, std::int64_t number) {
+void append_attribute(std::string& out, std::string_view key, std::int64_t number) {
   if (number == 0) return;
   out.append(R"(,{"key":")").append(key).append(R"(","value":{"intValue":")").append(std::to_string(number));
   out += R"("}})";
@@ -68,50 +68,51 @@ struct OperationNames {
 constexpr std::array<OperationNames, 3> kOperations{
     {{"append", "send", "4"}, {"claim", "receive", "3"}, {"deliver", "send", "3"}}};
 
-void put_span(std::string& out, const Span& span, std::uint64_t id) {
+void append_span(std::string& out, const Span& span, std::uint64_t id) {
   const OperationNames& operation = kOperations[static_cast<std::size_t>(span.operation)];
-  put_hex(out.append(R"({"traceId":")"), span.context.high);
-  put_hex(out, span.context.low);
-  put_hex(out.append(R"(","spanId":")"), id);
-  if (span.context.parent != 0) put_hex(out.append(R"(","parentSpanId":")"), span.context.parent);
+  append_hex(out.append(R"({"traceId":")"), span.context.trace_id_high);
+  append_hex(out, span.context.trace_id_low);
+  append_hex(out.append(R"(","spanId":")"), id);
+  if (span.context.parent_span_id != 0) append_hex(out.append(R"(","parentSpanId":")"), span.context.parent_span_id);
   out.append(R"(","startTimeUnixNano":")").append(nanoseconds_of(span.period.start));
   out.append(R"(","endTimeUnixNano":")").append(nanoseconds_of(span.period.end));
   out.append(R"(","kind":)").append(operation.kind);
-  put_string(out.append(R"(,"name":)"), std::string{operation.name} + (span.topic.empty() ? "" : " ") + span.topic);
-  if (!span.context.state.empty()) put_string(out.append(R"(,"traceState":)"), span.context.state);
+  append_json_string(out.append(R"(,"name":)"),
+                     std::string{operation.name} + (span.topic.empty() ? "" : " ") + span.topic);
+  if (!span.context.state.empty()) append_json_string(out.append(R"(,"traceState":)"), span.context.state);
   if (span.failed) {
-    put_string(out.append(R"(,"status":{"code":2,"message":)"), without_secrets(span.reason));
+    append_json_string(out.append(R"(,"status":{"code":2,"message":)"), without_secrets(span.reason));
     out += '}';
   }
   out += R"(,"attributes":[{"key":"messaging.system","value":{"stringValue":"waybill"}})";
-  put_attribute(out, "messaging.operation.name", operation.name);
-  put_attribute(out, "messaging.operation.type", operation.type);
-  put_attribute(out, "messaging.message.id", span.event_no);
-  put_attribute(out, "messaging.destination.name", span.topic);
-  put_attribute(out, "waybill.event_type", span.event_type);
-  put_attribute(out, "waybill.route", span.route);
-  put_attribute(out, "waybill.batch", span.batch);
-  put_attribute(out, "waybill.attempt", span.attempt);
-  put_attribute(out, "waybill.outcome", span.outcome);
-  if (span.failed) put_attribute(out, "error.type", span.outcome);
+  append_attribute(out, "messaging.operation.name", operation.name);
+  append_attribute(out, "messaging.operation.type", operation.type);
+  append_attribute(out, "messaging.message.id", span.event_no);
+  append_attribute(out, "messaging.destination.name", span.topic);
+  append_attribute(out, "waybill.event_type", span.event_type);
+  append_attribute(out, "waybill.route", span.route);
+  append_attribute(out, "waybill.batch", span.batch);
+  append_attribute(out, "waybill.attempt", span.attempt);
+  append_attribute(out, "waybill.outcome", span.outcome);
+  if (span.failed) append_attribute(out, "error.type", span.outcome);
   out += "]}";
 }
 
-Json point_of(const MetricsPage::Sample& sample, Period period) {
+Json data_point_of(const MetricsPage::Sample& sample, TimeRange period) {
   return {{"attributes", attributes_of(sample.labels)},
           {"startTimeUnixNano", nanoseconds_of(period.start)},
           {"timeUnixNano", nanoseconds_of(period.end)}};
 }
 
-Json number_points(const MetricsPage::Family& family, Period period) {
+Json number_points(const MetricsPage::Family& family, TimeRange period) {
   Json points = Json::array();
   for (const MetricsPage::Sample& sample : family.samples)
-    points.emplace_back(point_of(sample, period))["asDouble"] = sample.value;
+    points.emplace_back(data_point_of(sample, period))["asDouble"] = sample.value;
   return points;
 }
 
 /// A bucket of Prometheus includes those below it; one of OTLP does not, and the last has no bound.
-Json histogram_points(const MetricsPage::Family& family, Period period) {
+Json histogram_points(const MetricsPage::Family& family, TimeRange period) {
   Json points = Json::array();
   Json point = Json::object();
   std::uint64_t below = 0;
@@ -125,14 +126,14 @@ Json histogram_points(const MetricsPage::Family& family, Period period) {
       point["sum"] = sample.value;
     } else {
       point["count"] = std::to_string(std::exchange(below, 0));
-      point.update(point_of(sample, period));
+      point.update(data_point_of(sample, period));
       points.push_back(std::exchange(point, Json::object()));
     }
   }
   return points;
 }
 
-Json metric_of(const MetricsPage::Family& family, Period period) {
+Json metric_of(const MetricsPage::Family& family, TimeRange period) {
   constexpr int kCumulative = 2;
   Json metric{{"name", family.name}, {"description", family.help}};
   switch (family.type) {
@@ -153,28 +154,28 @@ Json metric_of(const MetricsPage::Family& family, Period period) {
 
 }  // namespace
 
-std::string traces_message(const NamedTexts& resource, std::span<const Span> spans) {
+std::string traces_message(const StringMap& resource, std::span<const Span> spans) {
   std::random_device seed;
   std::mt19937_64 chance{std::uint64_t{seed()} << 32U | seed()};
   std::string out = R"("spans":[)";
   for (const Span& span : spans) {
     if (out.back() != '[') out += ',';
-    put_span(out, span, chance() | 1U);  // 0 is not a valid id.
+    append_span(out, span, chance() | 1U);  // 0 is not a valid id.
   }
-  return request_of("Spans", resource, out += ']');
+  return export_request_json("Spans", resource, out += ']');
 }
 
-std::string metrics_message(const NamedTexts& resource, const MetricsPage& page, Period period) {
+std::string metrics_message(const StringMap& resource, const MetricsPage& page, TimeRange period) {
   Json metrics = Json::array();
   for (const MetricsPage::Family& family : page.families())
     if (!family.samples.empty()) metrics.push_back(metric_of(family, period));
-  return request_of("Metrics", resource, R"("metrics":)" + to_valid_utf8_json(metrics));
+  return export_request_json("Metrics", resource, R"("metrics":)" + to_valid_utf8_json(metrics));
 }
 
 std::string partial_failure(std::string_view answer) {
-  constexpr std::size_t kMostFields = 16;
-  for (const auto& [name, part] : json_fields(answer, kMostFields))
-    for (const auto& [key, count] : json_fields(part, kMostFields))
+  constexpr std::size_t kMaxJsonFields = 16;
+  for (const auto& [name, part] : json_fields(answer, kMaxJsonFields))
+    for (const auto& [key, count] : json_fields(part, kMaxJsonFields))
       if (name == "partialSuccess" && key.starts_with("rejected") && count != "0" && count != R"("0")")
         return std::string{part};
   return {};

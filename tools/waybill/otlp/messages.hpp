@@ -15,7 +15,7 @@ namespace waybill::otlp {
 
 enum class Operation { append, claim, deliver };
 
-struct Period {
+struct TimeRange {
   Timestamp start{};
   Timestamp end{};
 };
@@ -24,7 +24,7 @@ struct Period {
 struct Span {
   Operation operation{};
   TraceContext context{};
-  Period period{};
+  TimeRange period{};
   std::string event_no{};
   std::string event_type{};
   std::string topic{};
@@ -37,9 +37,9 @@ struct Span {
 };
 
 /// Returns an ExportTraceServiceRequest. The spans get their ids here: to try again, send the same text.
-[[nodiscard]] std::string traces_message(const NamedTexts& resource, std::span<const Span> spans);
+[[nodiscard]] std::string traces_message(const StringMap& resource, std::span<const Span> spans);
 /// Returns an ExportMetricsServiceRequest, cumulative over the period.
-[[nodiscard]] std::string metrics_message(const NamedTexts& resource, const server::MetricsPage& page, Period period);
+[[nodiscard]] std::string metrics_message(const StringMap& resource, const server::MetricsPage& page, TimeRange period);
 /// Returns what a successful answer says about a rejected part, or an empty text.
 [[nodiscard]] std::string partial_failure(std::string_view answer);
 

@@ -12,27 +12,27 @@
 
 namespace waybill::otlp {
 
-using NamedTexts = std::map<std::string, std::string>;
+using StringMap = std::map<std::string, std::string>;
 
 /// Says where one signal goes.
-struct Target {
+struct CollectorEndpoint {
   std::string url{};
-  NamedTexts headers{};
+  StringMap headers{};
   std::string ca_file{};
   std::string certificate_file{};
   std::string key_file{};
 };
 
 struct Settings {
-  std::optional<Target> traces{};  ///< A signal without a target is not exported.
-  std::optional<Target> metrics{};
-  NamedTexts resource{};
+  std::optional<CollectorEndpoint> traces{};  ///< A signal without a target is not exported.
+  std::optional<CollectorEndpoint> metrics{};
+  StringMap resource{};
   Sampler sampler{};
-  Duration timeout{std::chrono::seconds{10}};    ///< The time-out limits a request; zero means no limit.
-  Duration last_wait{std::chrono::seconds{2}};   ///< The wait limits the last export at exit.
-  Duration span_delay{std::chrono::seconds{5}};  ///< A partial batch waits this long.
+  Duration timeout{std::chrono::seconds{10}};                ///< The time-out limits a request; zero means no limit.
+  Duration shutdown_flush_timeout{std::chrono::seconds{2}};  ///< The wait limits the last export at exit.
+  Duration span_batch_delay{std::chrono::seconds{5}};        ///< A partial batch waits this long.
   Duration metric_interval{std::chrono::seconds{60}};
-  std::size_t most_spans{16384};  ///< The queue holds so many spans.
+  std::size_t max_queued_spans{16384};  ///< The queue holds so many spans.
 };
 
 /// `flag` is a collector's base URL, or "env". Throws ConfigError if it is neither. An invalid variable is logged as a

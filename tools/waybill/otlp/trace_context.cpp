@@ -13,7 +13,7 @@
 namespace waybill::otlp {
 namespace {
 
-constexpr std::size_t kLongestState = 512;  ///< The standard asks that this much be passed on.
+constexpr std::size_t kMaxTracestateBytes = 512;  ///< The standard asks that this much be passed on.
 
 /// Reads at most 16 hexadecimal digits, which the standard has in lower case only.
 std::optional<std::uint64_t> read_hex(std::string_view digits) {
@@ -27,10 +27,10 @@ std::optional<std::uint64_t> read_hex(std::string_view digits) {
 /// Such a trace counts as sampled, as in the header that the HTTP transport makes of it.
 std::optional<TraceContext> read_trace_id(std::string_view text) {
   if (text.size() != 32) return std::nullopt;
-  const auto high = read_hex(text.substr(0, 16));
-  const auto low = read_hex(text.substr(16));
-  if (!high || !low || (*high | *low) == 0) return std::nullopt;
-  return TraceContext{*high, *low, 0, true, {}};
+  const auto trace_id_high = read_hex(text.substr(0, 16));
+  const auto trace_id_low = read_hex(text.substr(16));
+  if (!trace_id_high || !trace_id_low || (*trace_id_high | *trace_id_low) == 0) return std::nullopt;
+  return TraceContext{*trace_id_high, *trace_id_low, 0, true, {}};
 }
 
 /// VERSION-TRACE-PARENT-FLAGS, of 2, 32, 16 and 2 digits. Versions after 00 may have further fields.
@@ -39,10 +39,10 @@ std::optional<TraceContext> read_traceparent(std::string_view text) {
   const std::uint64_t version = read_hex(text.substr(0, 2)).value_or(0xFF);
   if (version == 0xFF || (text.size() > 55 && (version == 0 || text[55] != '-'))) return std::nullopt;
   auto context = read_trace_id(text.substr(3, 32));
-  const std::uint64_t parent = read_hex(text.substr(36, 16)).value_or(0);
+  const std::uint64_t parent_span_id = read_hex(text.substr(36, 16)).value_or(0);
   const auto flags = read_hex(text.substr(53, 2));
-  if (!context || parent == 0 || !flags) return std::nullopt;
-  context->parent = parent;
+  if (!context || parent_span_id == 0 || !flags) return std::nullopt;
+  context->parent_span_id = parent_span_id;
   context->sampled = (*flags & 1U) != 0;
   return context;
 }
@@ -56,7 +56,7 @@ std::optional<TraceContext> context_in_headers(std::string_view headers) {
     if (name == "traceparent") context = read_traceparent(json_unquote(value));
     if (name == "tracestate") state = json_unquote(value);
   }
-  if (context && state.size() <= kLongestState) context->state = std::move(state);
+  if (context && state.size() <= kMaxTracestateBytes) context->state = std::move(state);
   return context;
 }
 
@@ -70,22 +70,22 @@ std::uint64_t splitmix64(std::uint64_t value) {
 
 }  // namespace
 
-TraceContext context_of(const EventContent& event, std::int64_t id) {
+TraceContext trace_context_of(const EventContent& event, std::int64_t id) {
   std::optional<TraceContext> context;
   if (event.event_headers) context = context_in_headers(*event.event_headers);
   if (!context && event.trace_id) context = read_traceparent(*event.trace_id);
   if (!context && event.trace_id) context = read_trace_id(*event.trace_id);
   if (context) return std::move(*context);
-  const std::uint64_t high = splitmix64(static_cast<std::uint64_t>(id));
-  std::uint64_t low = high;
-  for (const char c : event.event_no) low = splitmix64(low ^ static_cast<unsigned char>(c));
-  return {high | 1U, low, 0, std::nullopt, {}};
+  const std::uint64_t trace_id_high = splitmix64(static_cast<std::uint64_t>(id));
+  std::uint64_t trace_id_low = trace_id_high;
+  for (const char c : event.event_no) trace_id_low = splitmix64(trace_id_low ^ static_cast<unsigned char>(c));
+  return {trace_id_high | 1U, trace_id_low, 0, std::nullopt, {}};
 }
 
-bool Sampler::takes(const TraceContext& context) const noexcept {
+bool Sampler::should_sample(const TraceContext& context) const noexcept {
   if (follows_parent && context.sampled) return *context.sampled;
   constexpr std::uint64_t kRandomPart = std::uint64_t{1} << 56U;  // The last seven bytes of an id are random.
-  return context.low % kRandomPart < static_cast<std::uint64_t>(ratio * static_cast<double>(kRandomPart));
+  return context.trace_id_low % kRandomPart < static_cast<std::uint64_t>(ratio * static_cast<double>(kRandomPart));
 }
 
 }  // namespace waybill::otlp

@@ -31,13 +31,13 @@ class TracedCall {
   void end(std::size_t batch) {
     period_.end = period_.start + std::chrono::ceil<Duration>(std::chrono::steady_clock::now() - started_at_);
     batch_size_ = static_cast<std::int64_t>(batch);
-    max_spans_ = std::min(batch, exporter_.room());
+    max_spans_ = std::min(batch, exporter_.free_queue_capacity());
   }
 
   /// Returns a span to fill in, or nullptr if this event gets none.
   Span* span_for(const EventContent& event, std::int64_t id) {
-    TraceContext context = context_of(event, id);
-    if (!exporter_.settings().sampler.takes(context) || ++sampled_ > max_spans_) return nullptr;
+    TraceContext context = trace_context_of(event, id);
+    if (!exporter_.settings().sampler.should_sample(context) || ++sampled_event_count_ > max_spans_) return nullptr;
     spans_.reserve(max_spans_);
     Span& span = spans_.emplace_back();
     span.operation = operation_;
@@ -56,16 +56,16 @@ class TracedCall {
     return span;
   }
 
-  void submit() { exporter_.add(std::move(spans_), sampled_); }
+  void submit() { exporter_.add(std::move(spans_), sampled_event_count_); }
 
  private:
   Exporter& exporter_;
   const Operation operation_;
-  Period period_{SystemClock{}.now(), {}};
+  TimeRange period_{SystemClock{}.now(), {}};
   const std::chrono::steady_clock::time_point started_at_{std::chrono::steady_clock::now()};
   std::int64_t batch_size_{0};
   std::size_t max_spans_{0};
-  std::size_t sampled_{0};
+  std::size_t sampled_event_count_{0};
   std::vector<Span> spans_;
 };
 
@@ -185,8 +185,10 @@ class TracedTransport final : public ITransport {
     }
 
    private:
-    BegunEvent* begin_next() override { return timed(ForwardingSender::begin_next()); }
-    BegunEvent* begin_follower(BegunEvent& last) override { return timed(ForwardingSender::begin_follower(last)); }
+    BegunEvent* begin_next() override { return start_traced_call(ForwardingSender::begin_next()); }
+    BegunEvent* begin_follower(BegunEvent& last) override {
+      return start_traced_call(ForwardingSender::begin_follower(last));
+    }
     void end(BegunEvent& delivery, Outcome outcome) override {
       if (auto call = calls_.extract(&delivery)) transport_.record(call.mapped(), {delivery.event, 1}, {&outcome, 1});
       ForwardingSender::end(delivery, std::move(outcome));
@@ -195,7 +197,7 @@ class TracedTransport final : public ITransport {
       calls_.erase(&delivery);
       ForwardingSender::put_back(delivery);
     }
-    BegunEvent* timed(BegunEvent* begun) {
+    BegunEvent* start_traced_call(BegunEvent* begun) {
       if (begun != nullptr) calls_.try_emplace(begun, transport_.exporter_, Operation::deliver);
       return begun;
     }

@@ -14,12 +14,12 @@
 namespace waybill::cli {
 namespace {
 
-std::string plugin_state(HealthLevel level) {
+std::string nagios_state_name(HealthLevel level) {
   constexpr std::array kNames{"OK", "WARNING", "CRITICAL", "UNKNOWN"};
   return kNames[static_cast<std::size_t>(level)];
 }
 
-std::string performance_data(const HealthMeasure& one) {
+std::string nagios_performance_data(const HealthMeasure& one) {
   const auto limit = [](std::uint64_t threshold) { return threshold == 0 ? std::string{} : std::to_string(threshold); };
   return one.name + "=" + std::to_string(one.value) + (one.is_in_seconds ? "s;" : ";") + limit(one.warn) + ";" +
          limit(one.crit) + ";0";
@@ -31,11 +31,11 @@ std::string title_of(const Problem& problem) {
 }
 
 /// Explains only the worst problem of a kind, because a plug-in's line is short.
-std::string plugin_text(const HealthMeasure& measure, bool names_only, const Session& session) {
-  std::string text = names_only && measure.is_private ? measure.name : measure.text;
+std::string check_measure_text(const HealthMeasure& measure, bool hides_details, const Session& session) {
+  std::string text = hides_details && measure.is_private ? measure.name : measure.text;
   if (measure.worst) {
     const Problem& worst = measure.problems[*measure.worst];
-    if (names_only)
+    if (hides_details)
       text += ": " + title_of(worst);
     else if (const std::string cure = advice_for(worst, session); !cure.empty())
       text += " -> " + cure;
@@ -46,14 +46,14 @@ std::string plugin_text(const HealthMeasure& measure, bool names_only, const Ses
   return safe_text(text);
 }
 
-std::string plugin_json(const HealthVerdict& verdict, bool names_only, const Session& session) {
-  nlohmann::ordered_json object = json_object({{"state", plugin_state(verdict.delivery)}});
+std::string check_report_json(const HealthVerdict& verdict, bool hides_details, const Session& session) {
+  nlohmann::ordered_json object = json_object({{"state", nagios_state_name(verdict.delivery)}});
   for (const HealthMeasure& measure : verdict.measures) {
     nlohmann::ordered_json& member = object[measure.name] = json_object({{"value", measure.value},
                                                                          {"warn", measure.warn},
                                                                          {"crit", measure.crit},
-                                                                         {"state", plugin_state(measure.level)}});
-    if (names_only) continue;
+                                                                         {"state", nagios_state_name(measure.level)}});
+    if (hides_details) continue;
     for (const Problem& one : measure.problems)
       push_object(member[one.destination ? "routes" : "findings"], {{one.destination ? "route" : "name", title_of(one)},
                                                                     {"detail", one.detail},
@@ -64,11 +64,11 @@ std::string plugin_json(const HealthVerdict& verdict, bool names_only, const Ses
 
 }  // namespace
 
-std::string plugin_summary(const HealthVerdict& verdict, const Session& session, bool names_only) {
+std::string check_summary_text(const HealthVerdict& verdict, const Session& session, bool hides_details) {
   std::string text;
   for (const HealthMeasure& one : verdict.measures) {
-    text += (text.empty() ? "" : ", ") + plugin_text(one, names_only, session);
-    if (one.level != HealthLevel::ok) text += " (" + plugin_state(one.level) + ")";
+    text += (text.empty() ? "" : ", ") + check_measure_text(one, hides_details, session);
+    if (one.level != HealthLevel::ok) text += " (" + nagios_state_name(one.level) + ")";
   }
   return text;
 }
@@ -77,10 +77,10 @@ CheckReport check_health(IEventRepository& store, const CheckOptions& options, c
                          const StoreStatus& own) {
   const HealthVerdict verdict = judge_health(read_health_facts(store, expected_sources(session)), own, options);
   const int status = static_cast<int>(verdict.delivery);
-  if (options.json) return {status, plugin_json(verdict, options.names_only, session)};
-  std::string line =
-      "WAYBILL " + plugin_state(verdict.delivery) + " - " + plugin_summary(verdict, session, options.names_only) + " |";
-  for (const HealthMeasure& one : verdict.measures) line += " " + performance_data(one);
+  if (options.json) return {status, check_report_json(verdict, options.hides_details, session)};
+  std::string line = "WAYBILL " + nagios_state_name(verdict.delivery) + " - " +
+                     check_summary_text(verdict, session, options.hides_details) + " |";
+  for (const HealthMeasure& one : verdict.measures) line += " " + nagios_performance_data(one);
   return {status, line};
 }
 

@@ -11,11 +11,11 @@ namespace waybill::cli {
 
 struct CheckOptions : HealthOptions {
   bool json{false};
-  bool names_only{false};  ///< Errors and event numbers are left out, since anybody may be asking.
+  bool hides_details{false};  ///< Errors and event numbers are left out, since anybody may be asking.
 
   /// Calls `visit(name, value, help)` for each threshold. The name is that of its flag and of its parameter of /check.
   template <class Visit>
-  void each_threshold(const Visit& visit) {
+  void for_each_threshold(const Visit& visit) {
     visit("backlog-warn", backlog.warn, "warn when this many events are pending, in progress or waiting for a retry");
     visit("backlog-crit", backlog.crit, "as --backlog-warn, for the state critical");
     visit("age-warn", age.warn, "warn when the backlog's oldest event is this old, or a source lags this long");
@@ -48,6 +48,7 @@ inline constexpr const char* kCheckStatusHeader = "Waybill-Check";
 [[nodiscard]] CheckReport check_health(IEventRepository& store, const CheckOptions& options, const Session& session,
                                        const StoreStatus& own = {});
 /// Returns the part of a plug-in's line that is for people.
-[[nodiscard]] std::string plugin_summary(const HealthVerdict& verdict, const Session& session, bool names_only = false);
+[[nodiscard]] std::string check_summary_text(const HealthVerdict& verdict, const Session& session,
+                                             bool hides_details = false);
 
 }  // namespace waybill::cli

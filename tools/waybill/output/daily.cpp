@@ -36,7 +36,7 @@ void print_daily_table(const std::vector<DailyCount>& lines) {
 
 }  // namespace
 
-void print_days(const std::vector<DailyCount>& lines, const Session& session) {
+void print_daily_counts(const std::vector<DailyCount>& lines, const Session& session) {
   if (session.common.json) {
     print_json(lines);
     return;

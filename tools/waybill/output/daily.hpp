@@ -9,6 +9,6 @@
 namespace waybill::cli {
 
 /// Prints a row for each day and type, or with --json an object for each day, type and status, in the given order.
-void print_days(const std::vector<DailyCount>& lines, const Session& session);
+void print_daily_counts(const std::vector<DailyCount>& lines, const Session& session);
 
 }  // namespace waybill::cli

@@ -69,7 +69,7 @@ std::string advice_for(const Problem& problem, const Session& session) {
   return cure;
 }
 
-std::string details_of(const std::vector<Explanation>& reasons) {
+std::string joined_details(const std::vector<Explanation>& reasons) {
   std::string text;
   for (const Explanation& one : reasons) text.append(text.empty() ? "" : "; ").append(one.detail);
   return text;

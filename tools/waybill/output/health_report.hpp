@@ -16,7 +16,7 @@ class Session;
 [[nodiscard]] std::string advice_for(const Problem& problem, const Session& session);
 
 /// These join what several explanations say, and what to do about them, into one line each.
-[[nodiscard]] std::string details_of(const std::vector<Explanation>& reasons);
+[[nodiscard]] std::string joined_details(const std::vector<Explanation>& reasons);
 [[nodiscard]] std::string advice_text(const std::vector<Explanation>& reasons, const Session& session);
 
 [[nodiscard]] nlohmann::ordered_json limits_json(const std::vector<EndpointLimit>& limits);

@@ -50,7 +50,7 @@ void finish_output() {
 
 std::string safe_text(std::string_view text) { return printable_line(without_secrets(text)); }
 
-std::string cut_text(std::string_view text, std::size_t width) {
+std::string truncate_with_ellipsis(std::string_view text, std::size_t width) {
   if (width == 0 || width_of(text) <= width) return std::string{text};
   std::size_t end = 0;
   for (std::size_t count = 0; count + 1 < width; ++count) end += character_bytes(text[end]);
@@ -63,7 +63,7 @@ Table::Table(std::vector<Column> columns) : columns_(std::move(columns)) {
 
 void Table::add(std::vector<std::string> cells) {
   for (std::size_t index = 0; index < cells.size(); ++index) {
-    cells[index] = cut_text(printable_line(cells[index]), columns_[index].max_width);
+    cells[index] = truncate_with_ellipsis(printable_line(cells[index]), columns_[index].max_width);
     widths_[index] = std::max(widths_[index], width_of(cells[index]));
   }
   rows_.push_back(std::move(cells));
@@ -74,17 +74,17 @@ std::string Table::line(const std::vector<std::string>& cells) const {
   for (std::size_t index = 0; index < cells.size(); ++index) {
     const std::string padding(widths_[index] - width_of(cells[index]), ' ');
     if (index > 0) text += "  ";
-    text += columns_[index].right ? padding + cells[index] : cells[index] + padding;
+    text += columns_[index].is_right_aligned ? padding + cells[index] : cells[index] + padding;
   }
   return text.substr(0, text.find_last_not_of(' ') + 1);
 }
 
 void Table::print() {
-  if (!titled_) {
+  if (!is_header_printed_) {
     std::vector<std::string> titles;
     for (const Column& column : columns_) titles.push_back(column.title);
     print_line(line(titles));
-    titled_ = true;
+    is_header_printed_ = true;
   }
   for (const auto& row : rows_) print_line(line(row));
   rows_.clear();

@@ -23,12 +23,12 @@ void finish_output();
 /// Returns a message that is safe to show: one printable line, without the secrets of URLs.
 [[nodiscard]] std::string safe_text(std::string_view text);
 /// Shortens the text to at most `width` characters. Text that was cut ends in "…".
-[[nodiscard]] std::string cut_text(std::string_view text, std::size_t width);
+[[nodiscard]] std::string truncate_with_ellipsis(std::string_view text, std::size_t width);
 
 struct Column {
   std::string title;
   std::size_t max_width{60};  ///< characters; longer text is cut. 0: never
-  bool right{false};
+  bool is_right_aligned{false};
 };
 
 /// Rows in aligned columns. Print as often as you like: the titles come once, widths never shrink.
@@ -45,7 +45,7 @@ class Table {
   std::vector<Column> columns_;
   std::vector<std::size_t> widths_;
   std::vector<std::vector<std::string>> rows_;
-  bool titled_{false};
+  bool is_header_printed_{false};
 };
 
 }  // namespace waybill::cli

@@ -30,10 +30,10 @@ std::string threshold_text(Duration value) { return format_duration(value); }
 
 }  // namespace
 
-CheckOptions check_options_in(const server::Fields& query) {
+CheckOptions parse_check_options(const server::Fields& query) {
   CheckOptions options;
   std::vector<std::string> names{"json"};
-  options.each_threshold([&](const char* name, auto& value, const char* /*help*/) {
+  options.for_each_threshold([&](const char* name, auto& value, const char* /*help*/) {
     names.emplace_back(name);
     read_threshold(query, name, value);
   });
@@ -53,7 +53,7 @@ CheckReport ask_relay_to_check(std::string address, CheckOptions options) {
   if (constexpr std::string_view kScheme = "http://"; address.starts_with(kScheme)) address.erase(0, kScheme.size());
   if (address.ends_with('/')) address.pop_back();
   std::string target = options.json ? "/check?json=true" : "/check?json=false";
-  options.each_threshold([&](const char* name, auto value, const char* /*help*/) {
+  options.for_each_threshold([&](const char* name, auto value, const char* /*help*/) {
     target.append("&").append(name).append("=").append(threshold_text(value));
   });
   const server::HttpResponse response = server::http_get(server::ListenAddress::parse(address), target, kCheckTimeout);

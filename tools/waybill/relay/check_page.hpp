@@ -7,7 +7,7 @@
 namespace waybill::cli {
 
 /// Throws ConfigError.
-[[nodiscard]] CheckOptions check_options_in(const server::Fields& query);
+[[nodiscard]] CheckOptions parse_check_options(const server::Fields& query);
 /// The status is 200 only while the check is OK, so that a monitor that reads no text can use the page.
 [[nodiscard]] server::HttpResponse check_response(const CheckReport& report, bool is_json);
 /// `address` is a relay's --listen, with or without `http://`. Throws ConfigError and StorageError.

@@ -18,20 +18,21 @@ namespace waybill::cli {
 namespace {
 
 /// Calls `check` with each store, and adds the store's name to what it finds wrong.
-void check_each(std::span<const Session> stores, const std::function<void(const Session&)>& check) {
+void check_each_store(std::span<const Session> stores, const std::function<void(const Session&)>& check) {
   for (const Session& store : stores) {
     try {
       check(store);
     } catch (const ConfigError& error) {
-      std::rethrow_exception(detail::prefixed(store.common.log_prefix, error));
+      std::rethrow_exception(detail::with_message_prefix(store.common.log_prefix, error));
     }
   }
 }
 
 // The workers get a store in memory, because beside a running relay the database may have no room for all their
 // connections. So do the transports, unless `is_read` says that they may read the real one.
-void try_destinations(const RelayArguments& arguments, std::span<const Session> stores, const WouldListen& would_listen,
-                      const std::function<bool(const Session&)>& is_read, const LogSink& log) {
+void dry_run_open_destinations(const RelayArguments& arguments, std::span<const Session> stores,
+                               const WouldListen& would_listen, const std::function<bool(const Session&)>& is_read,
+                               const LogSink& log) {
   const Store stand_in{[&] { return stores.front().stores.open("memory:"); }};
   ServiceOptions options = service_options(arguments, stores, [&](const Session& store) {
     return is_read(store) ? store.connector(OpenMode::read_only) : stand_in;
@@ -53,10 +54,10 @@ void check_relay(const Session& session, const RelayArguments& arguments, std::s
 #ifdef WAYBILL_WITH_SERVE
   (void)access_to_dashboard(arguments);
 #endif
-  rehearse_relay(arguments, stores);
+  validate_relay_settings(arguments, stores);
   std::vector<const Session*> with_tables;
   std::size_t away = 0;
-  check_each(stores, [&](const Session& store) {
+  check_each_store(stores, [&](const Session& store) {
     check_retention(arguments.service.maintenance.retention, store.connector(OpenMode::read_only));
     try {
       if (!check_store(store, arguments.create_tables)) return;
@@ -78,21 +79,21 @@ void check_relay(const Session& session, const RelayArguments& arguments, std::s
   const auto has_tables = [&](const Session& store) {
     return std::find(with_tables.begin(), with_tables.end(), &store) != with_tables.end();
   };
-  try_destinations(
-      arguments, stores, [&](const std::string& endpoint) { places.zmq_endpoint(endpoint); }, has_tables,
+  dry_run_open_destinations(
+      arguments, stores, [&](const std::string& endpoint) { places.check_zmq_endpoint(endpoint); }, has_tables,
       session.log());
   const std::string but = std::to_string(away) + " of " + std::to_string(stores.size()) + " stores can't be opened";
   if (away == stores.size() || (away > 0 && arguments.drain)) throw StorageError(ErrorCode::unavailable, but);
   session.pass_check("the options and routes are valid" + (away == 0 ? "" : "; " + but));
 }
 
-void rehearse_relay(const RelayArguments& arguments, std::span<const Session> stores) {
-  check_each(stores, [](const Session& store) {
+void validate_relay_settings(const RelayArguments& arguments, std::span<const Session> stores) {
+  check_each_store(stores, [](const Session& store) {
     if (!store.common.served_as.empty()) store.stores.check(store.common.store);
   });
   // Only the store can tell whether a relay without routes has subscriptions to serve.
-  const auto has_no_routes = [&](const Session& store) { return chosen_routes(arguments.to, store).empty(); };
-  try_destinations(arguments, stores, [](const std::string&) {}, has_no_routes, {});
+  const auto has_no_routes = [&](const Session& store) { return effective_routes(arguments.to, store).empty(); };
+  dry_run_open_destinations(arguments, stores, [](const std::string&) {}, has_no_routes, {});
 }
 
 }  // namespace waybill::cli

@@ -13,6 +13,6 @@ void check_relay(const Session& session, const RelayArguments& arguments, std::s
 
 /// Throws ConfigError for the mistakes in the settings of any store, so that none of several stores starts while the
 /// settings of another are wrong. It opens a store only if that has no routes, to look for subscriptions.
-void rehearse_relay(const RelayArguments& arguments, std::span<const Session> stores);
+void validate_relay_settings(const RelayArguments& arguments, std::span<const Session> stores);
 
 }  // namespace waybill::cli

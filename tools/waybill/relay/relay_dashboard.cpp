@@ -9,14 +9,14 @@ namespace waybill::cli {
 
 server::Access access_to_dashboard(const RelayArguments& arguments) {
   const std::string& file = arguments.listen_tokens;
-  if (file.empty()) return server::Access{}.only_reading();
-  return server::Access::from_text(read_settings(file, "--listen-tokens"), file).only_reading();
+  if (file.empty()) return server::Access{}.read_only_copy();
+  return server::Access::from_text(read_settings(file, "--listen-tokens"), file).read_only_copy();
 }
 
 RelayDashboard::RelayDashboard(const Session& store, server::StoreFigures& figures, const RelayArguments& arguments)
     : session_(store),
       figures_(figures),
-      is_local_(server::is_this_machine(server::ListenAddress::parse(arguments.listen).host)),
+      listens_on_loopback_(server::is_loopback_host(server::ListenAddress::parse(arguments.listen).host)),
       access_(access_to_dashboard(arguments)),
       stores_([&store] { return store.open(OpenMode::read_only); }),
       audit_({}, store.log()),
@@ -30,7 +30,7 @@ std::optional<server::HttpResponse> RelayDashboard::answer(const server::HttpReq
   if (request.method != "GET" && request.method != "HEAD")
     return server::HttpResponse{.status = 405, .body = "only GET\n", .headers = {{"Allow", "GET"}}};
   if (path == "/check") return check(request);
-  if (is_local_ || access_.needs_token()) return service_.answer(request);
+  if (listens_on_loopback_ || access_.needs_token()) return service_.answer(request);
   return server::HttpResponse{404,
                               "other machines can reach this address, so the dashboard needs --listen-tokens FILE; "
                               "there are /check, /metrics, /livez and /readyz\n"};
@@ -38,12 +38,12 @@ std::optional<server::HttpResponse> RelayDashboard::answer(const server::HttpReq
 
 server::HttpResponse RelayDashboard::check(const server::HttpRequest& request) const {
   const bool is_known = std::holds_alternative<server::Caller>(access_.check(request, server::Role::read));
-  const bool is_trusted = is_known && (is_local_ || access_.needs_token());
+  const bool is_trusted = is_known && (listens_on_loopback_ || access_.needs_token());
   try {
-    CheckOptions options = check_options_in(request.query);
-    options.names_only = !is_trusted;
+    CheckOptions options = parse_check_options(request.query);
+    options.hides_details = !is_trusted;
     const auto look = [&](IEventRepository& store) {
-      return check_health(store, options, session_, figures_.own_status());
+      return check_health(store, options, session_, figures_.service_status());
     };
     return check_response(stores_.use(look), options.json);
   } catch (const ConfigError& error) {

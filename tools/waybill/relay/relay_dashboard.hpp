@@ -23,7 +23,7 @@ class RelayDashboard {
 
   const Session& session_;
   const server::StoreFigures& figures_;
-  const bool is_local_;
+  const bool listens_on_loopback_;
   const server::Access access_;
   mutable server::StorePool stores_;
   api::Audit audit_;

@@ -28,7 +28,7 @@
 namespace waybill::cli {
 namespace {
 
-unsigned workers_of(const ServedStore& store, const ServiceOptions& options) {
+unsigned total_workers_of(const ServedStore& store, const ServiceOptions& options) {
   unsigned all = 0;
   for (const RouteOptions& route : store.routes) all += route.workers.value_or(options.workers);
   return all;
@@ -37,7 +37,7 @@ unsigned workers_of(const ServedStore& store, const ServiceOptions& options) {
 void require_workers_within_limit(std::span<const Session> stores, const ServiceOptions& options) {
   unsigned all = 0;
   for (std::size_t at = 0; at < stores.size(); ++at) {
-    const unsigned workers = workers_of(options.stores[at], options);
+    const unsigned workers = total_workers_of(options.stores[at], options);
     if (workers > kMostWorkers)
       throw ConfigError(
           stores[at].common.log_prefix + std::to_string(options.stores[at].routes.size()) + " routes with " +
@@ -52,13 +52,13 @@ void require_workers_within_limit(std::span<const Session> stores, const Service
                       std::to_string(kMostWorkersOfAllStores) + " at most. Take fewer workers, or several relays");
 }
 
-void warn_of_routes(const ServiceOptions& options) {
+void warn_about_route_settings(const ServiceOptions& options) {
   std::vector<std::string> seen;
   for (const ServedStore& store : options.stores)
     for (const RouteOptions& route : store.routes) {
       if (std::find(seen.begin(), seen.end(), route.url) != seen.end()) continue;
       seen.push_back(route.url);
-      warn_of_url(options.log, route.url);
+      warn_about_risky_url(options.log, route.url);
       const Duration timeout = given_timeout(route.url);
       if (const auto deadline = route.policy.deadline; deadline && *deadline < timeout)
         options.log(LogLevel::warning, "route '" + route.name() + "': its deadline of " + format_duration(*deadline) +
@@ -67,9 +67,9 @@ void warn_of_routes(const ServiceOptions& options) {
     }
 }
 
-void warn_of_subscriptions(const Session& store, Duration lease) {
+void warn_about_subscriptions(const Session& store, Duration lease) {
   const Duration most = lease * 2 / 3;
-  for (const auto& [one, start] : store.common.subscriptions) warn_of_url(store.log(), one.to);
+  for (const auto& [one, start] : store.common.subscriptions) warn_about_risky_url(store.log(), one.to);
   for (const auto& [one, start] : store.common.subscriptions)
     if (one.deadline > most)
       store.log()(LogLevel::warning, "subscription '" + one.name + "': a batch ends after " + format_duration(most) +
@@ -78,7 +78,7 @@ void warn_of_subscriptions(const Session& store, Duration lease) {
                                          format_duration(3 * *one.deadline) + ", or leave the deadline out");
 }
 
-void warn_of_partitions(const Session& store, const RelayArguments& arguments) {
+void warn_if_partitions_on_device(const Session& store, const RelayArguments& arguments) {
   if (!arguments.service.partitions || arguments.service.write_once || arguments.drain) return;
   const Url url = store.store_url();
   if (const std::string* profile = url.option("profile");
@@ -91,11 +91,11 @@ void warn_of_partitions(const Session& store, const RelayArguments& arguments) {
 
 // A worker has half a dozen files open, a store twice that besides, ZeroMQ and subscriptions some for each peer, and
 // many systems begin with a limit of 1024.
-void allow_open_files(const RelayArguments& arguments, const ServiceOptions& options) {
-  rlim_t besides = arguments.allowed.empty() ? 80 : 65536;
+void raise_open_file_limit(const RelayArguments& arguments, const ServiceOptions& options) {
+  rlim_t besides = arguments.allowed_destination_globs.empty() ? 80 : 65536;
   rlim_t wanted = 0;
   for (const ServedStore& store : options.stores) {
-    wanted += 20 + 10 * (rlim_t{workers_of(store, options)} + store.sources.size());
+    wanted += 20 + 10 * (rlim_t{total_workers_of(store, options)} + store.sources.size());
     const auto is_zmq = [](const RouteOptions& route) { return route.url.starts_with("zmq+"); };
     if (!store.subscriptions.empty() || std::any_of(store.routes.begin(), store.routes.end(), is_zmq)) besides = 65536;
   }
@@ -130,9 +130,9 @@ class StoreConnector {
 };
 
 /// Returns the exit status, or ends the process where a destructor would wait for work that hangs.
-int attend(RelayService& service, const RelayArguments& arguments, const WatchedService& watched,
-           const Session& session, Observer& observer, Daemon& daemon) {
-  RelayWatch watch{watched, arguments, observer};
+int run_until_signal(RelayService& service, const RelayArguments& arguments, const MonitoredService& watched,
+                     const Session& session, Observer& observer, Daemon& daemon) {
+  RelayMonitoringScope watch{watched, arguments, observer};
   service.open(arguments.drain ? RelayService::Until::drained : RelayService::Until::stopped);
   watch.begin();
   const std::shared_ptr<void> while_running = arguments.while_running ? arguments.while_running(service) : nullptr;
@@ -144,16 +144,16 @@ int attend(RelayService& service, const RelayArguments& arguments, const Watched
       extend_systemd_stop_timeout(arguments.service.shutdown_deadline);
       service.stop();
     };
-    daemon.attend([&] { report = service.run(); }, stop, [&] { service.stop_now(); });
+    daemon.run_until_signal([&] { report = service.run(); }, stop, [&] { service.stop_now(); });
   } catch (const std::exception& error) {
     if (!service.hangs()) throw;
     session.complain(arguments.verb, error.what());
     go_back_if_reload_failed();
-    daemon.abandon(dynamic_cast<const ConfigError*>(&error) != nullptr ? kUsage : kFailed);
+    daemon.exit_without_cleanup(dynamic_cast<const ConfigError*>(&error) != nullptr ? kUsage : kFailed);
   }
   watch.end();
   const int status = report_relay(session, arguments, watched.stores, report);
-  if (service.hangs()) daemon.abandon(status);
+  if (service.hangs()) daemon.exit_without_cleanup(status);
   return status;
 }
 
@@ -171,7 +171,7 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
     ServedStore served{.store = connect(store), .name = store.common.served_as};
     if (arguments.sources) served.sources = arguments.sources(store);
     if (arguments.has_routes()) {
-      served.routes = chosen_routes(arguments.to, store);
+      served.routes = effective_routes(arguments.to, store);
       served.subscriptions = store.common.subscriptions;
       served.advice = "--retry spreads attempts over a longer time; " + advice_to_retry_dead_events(store);
     }
@@ -183,7 +183,8 @@ ServiceOptions service_options(const RelayArguments& arguments, std::span<const 
 
 Connectors service_connectors(const RelayArguments& arguments, const TransportRegistry& transports) {
   if (!arguments.has_routes()) return {};
-  if constexpr (kWithSubscriptions) return connectors_of(transports, AllowedDestinations{arguments.allowed});
+  if constexpr (kWithSubscriptions)
+    return connectors_of(transports, AllowedDestinations{arguments.allowed_destination_globs});
   return connectors_of(transports);
 }
 
@@ -204,12 +205,12 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
   });
   options.log = session.log();
   options.debug = session.debug_log();
-  warn_of_routes(options);
+  warn_about_route_settings(options);
   for (const Session& store : stores) {
-    warn_of_subscriptions(store, options.lease);
-    warn_of_partitions(store, arguments);
+    warn_about_subscriptions(store, options.lease);
+    warn_if_partitions_on_device(store, arguments);
   }
-  allow_open_files(arguments, options);
+  raise_open_file_limit(arguments, options);
   if (arguments.check) {
     check_relay(session, arguments, stores);
     return kDone;
@@ -221,14 +222,14 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
   }
   if (arguments.drain && DrainProgress::can_be_shown(session, options))
     options.log = DrainProgress::log_that_clears_progress(options.log);
-  prepare_watch(options, arguments, *observer);
+  install_telemetry(options, arguments, *observer);
   auto service = std::make_unique<RelayService>(options, service_connectors(arguments, session.transports));
   // Both come before the Daemon, while Ctrl-C still ends the wait for a database.
-  session.common.listed.empty() ? last->connect_early() : rehearse_relay(arguments, stores);
+  session.common.listed.empty() ? last->connect_early() : validate_relay_settings(arguments, stores);
   Daemon daemon{session.log()};
-  const int status = attend(*service, arguments, {*service, options, stores}, session, *observer, daemon);
+  const int status = run_until_signal(*service, arguments, {*service, options, stores}, session, *observer, daemon);
   service.reset();
-  daemon.go_on();
+  daemon.reexec_if_reloading();
   return status;
 }
 

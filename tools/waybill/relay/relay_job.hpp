@@ -22,7 +22,7 @@ struct RelayArguments {
   std::string retry{RetryPolicy{}.to_string()};
   std::string listen{};
   std::string listen_tokens{};
-  std::vector<std::string> allowed{};  ///< The globs of --allow-destination.
+  std::vector<std::string> allowed_destination_globs{};  ///< The globs of --allow-destination.
   /// The function returns the sources of a store, and is empty if none are to run.
   std::function<std::vector<Source>(const Session&)> sources{};
   /// The function is called when the service is open, and its result lives until the run is over. It may be empty.

@@ -23,19 +23,20 @@ server::HttpServerOptions server_options(const std::string& listen) {
 
 /// On loopback, a page of another site must not read the metrics through a name that it points here (DNS rebinding).
 std::optional<server::Access> access_to_metrics(const std::string& listen) {
-  if (listen.empty() || !server::is_this_machine(server::ListenAddress::parse(listen).host)) return std::nullopt;
+  if (listen.empty() || !server::is_loopback_host(server::ListenAddress::parse(listen).host)) return std::nullopt;
   return server::Access{};
 }
 
 }  // namespace
 
-RelayMonitor::RelayMonitor(const WatchedService& watched, const RelayArguments& arguments)
-    : watched_(watched), pages_({[this](MetricsPage& page) { write(page); }, {}}, access_to_metrics(arguments.listen)) {
+RelayMonitor::RelayMonitor(const MonitoredService& watched, const RelayArguments& arguments)
+    : monitored_(watched),
+      endpoints_({[this](MetricsPage& page) { write(page); }, {}}, access_to_metrics(arguments.listen)) {
   using server::StoreFigures;
   for (const Session& store : watched.stores)
     figures_.push_back(std::make_unique<StoreFigures>(
         [&store] { return store.open(OpenMode::read_only); }, store_file(store.store_url()), store.log(),
-        StoreFigures::Memory::none, StoreFigures::Keep{}, expected_sources(store),
+        StoreFigures::Memory::none, StoreFigures::OnFiguresSaved{}, expected_sources(store),
         [&service = watched.service, at = figures_.size()] { return service.status(at); }));
   if (arguments.listen.empty()) return;
   if (watched.stores.size() == 1)
@@ -48,7 +49,7 @@ RelayMonitor::RelayMonitor(const WatchedService& watched, const RelayArguments& 
 
 HttpResponse RelayMonitor::answer(const HttpRequest& request) const {
   if (request.path == "/readyz" && (request.method == "GET" || request.method == "HEAD")) return readiness();
-  if (std::optional<HttpResponse> page = pages_.answer(request)) return *std::move(page);
+  if (std::optional<HttpResponse> page = endpoints_.answer(request)) return *std::move(page);
   if (!dashboard_)
     return {404, "a relay with several stores has /metrics, /livez and /readyz; check each store itself\n"};
   return dashboard_->answer(request).value_or(HttpResponse{404, "there are /, /check, /metrics, /livez and /readyz\n"});
@@ -59,21 +60,21 @@ HttpResponse RelayMonitor::answer(const HttpRequest& request) const {
 HttpResponse RelayMonitor::readiness() const {
   bool is_ready = false;
   std::string problems;
-  for (std::size_t at = 0; at < watched_.stores.size(); ++at) {
-    const std::string problem = watched_.service.status(at).problem;
+  for (std::size_t at = 0; at < monitored_.stores.size(); ++at) {
+    const std::string problem = monitored_.service.status(at).problem;
     is_ready = is_ready || problem.empty();
-    if (!problem.empty()) problems += watched_.stores[at].common.log_prefix + safe_text(problem) + "\n";
+    if (!problem.empty()) problems += monitored_.stores[at].common.log_prefix + safe_text(problem) + "\n";
   }
   return is_ready ? HttpResponse{200, "ready\n" + problems} : HttpResponse{503, problems};
 }
 
 void RelayMonitor::write(MetricsPage& page) const {
-  for (std::size_t at = 0; at < watched_.stores.size(); ++at) {
-    const StoreStatus status = watched_.service.status(at);
+  for (std::size_t at = 0; at < monitored_.stores.size(); ++at) {
+    const StoreStatus status = monitored_.service.status(at);
     MetricsPage own;
-    if (!status.routes.empty()) watched_.write_counters(at, own);
+    if (!status.routes.empty()) monitored_.write_counters(at, own);
     figures_[at]->write(own, status);
-    add_store_page(page, own, watched_.options.stores[at].name);
+    merge_store_metrics(page, own, monitored_.options.stores[at].name);
   }
 }
 

@@ -20,7 +20,7 @@ namespace waybill::cli {
 class RelayMonitor {
  public:
   /// Throws ConfigError.
-  RelayMonitor(const WatchedService& watched, const RelayArguments& arguments);
+  RelayMonitor(const MonitoredService& watched, const RelayArguments& arguments);
 
   void write(server::MetricsPage& page) const;
 
@@ -28,9 +28,9 @@ class RelayMonitor {
   [[nodiscard]] server::HttpResponse answer(const server::HttpRequest& request) const;
   [[nodiscard]] server::HttpResponse readiness() const;
 
-  const WatchedService watched_;
+  const MonitoredService monitored_;
   std::vector<std::unique_ptr<server::StoreFigures>> figures_;  ///< There is one for each store.
-  server::WatchPages pages_;
+  server::WatchPages endpoints_;
   std::unique_ptr<RelayDashboard> dashboard_;
   std::optional<server::HttpServer> server_;  ///< The server comes last, so that it ends first.
 };

@@ -14,11 +14,11 @@
 
 namespace waybill::cli {
 
-void WatchedService::write_counters(std::size_t store, server::MetricsPage& page) const {
+void MonitoredService::write_counters(std::size_t store, server::MetricsPage& page) const {
   dynamic_cast<const server::Metrics&>(*options.stores[store].telemetry).write(page);
 }
 
-void prepare_watch(ServiceOptions& options, [[maybe_unused]] const RelayArguments& arguments, Observer& observer) {
+void install_telemetry(ServiceOptions& options, [[maybe_unused]] const RelayArguments& arguments, Observer& observer) {
   options.wrap_store = [&](std::unique_ptr<IEventRepository> store) { return observer.trace_store(std::move(store)); };
   options.wrap_transport = [&](const std::string& name, std::unique_ptr<ITransport> transport) {
     return observer.trace_route(name, std::move(transport));
@@ -29,20 +29,20 @@ void prepare_watch(ServiceOptions& options, [[maybe_unused]] const RelayArgument
 #endif
 }
 
-RelayWatch::RelayWatch(const WatchedService& watched, [[maybe_unused]] const RelayArguments& arguments,
-                       Observer& observer)
-    : watched_(watched), observer_(observer) {
+RelayMonitoringScope::RelayMonitoringScope(const MonitoredService& watched,
+                                           [[maybe_unused]] const RelayArguments& arguments, Observer& observer)
+    : monitored_(watched), observer_(observer) {
 #ifdef WAYBILL_WITH_SERVE
   if (watched.options.stores.front().telemetry) monitor_ = std::make_shared<RelayMonitor>(watched, arguments);
 #endif
 }
 
-void RelayWatch::begin() {
+void RelayMonitoringScope::begin() {
   export_guard_ = observer_.start([this](server::MetricsPage& page) { write(page); });
-  if (const std::optional<Duration> limit = server::watchdog_limit()) feed_watchdog(*limit);
+  if (const std::optional<Duration> limit = server::systemd_watchdog_timeout()) feed_watchdog(*limit);
 }
 
-void RelayWatch::end() {
+void RelayMonitoringScope::end() {
   watchdog_.end();
   export_guard_.reset();
 }
@@ -50,33 +50,33 @@ void RelayWatch::end() {
 // The watchdog is fed while the workers of any store move, because a restart is no cure for one store that hangs, and
 // would hold up the others. A wait and a delivery may take as long as they were allowed to, whatever the manager's
 // limit is.
-void RelayWatch::feed_watchdog(Duration limit) {
-  const ServiceOptions& options = watched_.options;
+void RelayMonitoringScope::feed_watchdog(Duration limit) {
+  const ServiceOptions& options = monitored_.options;
   Duration timeout{0};
   for (const ServedStore& store : options.stores)
     for (const RouteOptions& route : store.routes) timeout = std::max(timeout, timeout_of(route.url));
   watchdog_.start([this, limit, longest = limit + options.poll + options.lease + timeout](bool /*woken*/) {
     bool moves = false;
-    for (std::size_t at = 0; at < watched_.stores.size(); ++at)
-      moves = moves || watched_.service.status(at).since_last_step < longest;
-    if (moves) server::tell_service_manager("WATCHDOG=1");
+    for (std::size_t at = 0; at < monitored_.stores.size(); ++at)
+      moves = moves || monitored_.service.status(at).since_last_step < longest;
+    if (moves) server::notify_systemd("WATCHDOG=1");
     return limit / 3;
   });
 }
 
-void RelayWatch::write([[maybe_unused]] server::MetricsPage& page) const {
+void RelayMonitoringScope::write([[maybe_unused]] server::MetricsPage& page) const {
 #if defined(WAYBILL_WITH_SERVE)
   monitor_->write(page);
 #elif defined(WAYBILL_WITH_OTLP)
-  for (std::size_t at = 0; at < watched_.stores.size(); ++at) {
+  for (std::size_t at = 0; at < monitored_.stores.size(); ++at) {
     server::MetricsPage own;
-    watched_.write_counters(at, own);
-    add_store_page(page, own, watched_.options.stores[at].name);
+    monitored_.write_counters(at, own);
+    merge_store_metrics(page, own, monitored_.options.stores[at].name);
   }
 #endif
 }
 
-void add_store_page(server::MetricsPage& page, const server::MetricsPage& own, const std::string& name) {
+void merge_store_metrics(server::MetricsPage& page, const server::MetricsPage& own, const std::string& name) {
   for (server::MetricsPage::Family family : own.families()) {
     // Syncs are counted for the process, so a sum over stores would have them many times.
     if (family.name == "waybill_store_syncs_total") {
@@ -92,7 +92,7 @@ void add_store_page(server::MetricsPage& page, const server::MetricsPage& own, c
 void extend_systemd_stop_timeout(Duration shutdown_deadline) {
   constexpr std::chrono::seconds kToSettle{20};
   const std::chrono::microseconds time = shutdown_deadline + kToSettle;
-  server::tell_service_manager("EXTEND_TIMEOUT_USEC=" + std::to_string(time.count()));
+  server::notify_systemd("EXTEND_TIMEOUT_USEC=" + std::to_string(time.count()));
 }
 
 }  // namespace waybill::cli

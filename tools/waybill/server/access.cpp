@@ -22,7 +22,7 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::size_t kShortestToken = 16;
+constexpr std::size_t kMinTokenLength = 16;
 
 /// Returns no role if one of the names is unknown.
 std::set<Role> roles_named(std::string_view names) {
@@ -54,7 +54,7 @@ std::string host_of(std::string_view authority) {
 /// Returns why a request without a token is refused, or nullptr. Another site's page can make a browser send requests
 /// here, and can read the answers if the site's name resolves to this machine (DNS rebinding).
 const char* cross_site_refusal(const HttpRequest& request) {
-  if (!is_this_machine(host_of(request.header("Host")))) return "the Host header is not localhost or 127.0.0.1";
+  if (!is_loopback_host(host_of(request.header("Host")))) return "the Host header is not localhost or 127.0.0.1";
   const std::string_view site = request.header("Sec-Fetch-Site");
   if (!site.empty() && site != "same-origin" && site != "none") return "the request comes from another site's page";
   const std::string_view origin = request.header("Origin");
@@ -92,7 +92,7 @@ Role Caller::main_role() const noexcept {
   return Role::ingest;
 }
 
-bool is_this_machine(std::string_view host) { return host == "localhost" || host == "127.0.0.1" || host == "::1"; }
+bool is_loopback_host(std::string_view host) { return host == "localhost" || host == "127.0.0.1" || host == "::1"; }
 
 std::string_view to_string(Role role) {
   constexpr std::array<std::string_view, 4> kNames{"read", "ingest", "operate", "manage"};
@@ -122,8 +122,8 @@ Access Access::from_text(const std::string& text, const std::string& path) {
           "must be ROLE NAME TOKEN, ROLE being read, ingest, operate or manage, or several as in operate,manage; "
           "a # behind a blank begins a comment");
     const std::string& token = words[2];
-    if (token.size() < kShortestToken)
-      throw ConfigError(where + "a token has at least " + std::to_string(kShortestToken) +
+    if (token.size() < kMinTokenLength)
+      throw ConfigError(where + "a token has at least " + std::to_string(kMinTokenLength) +
                         " characters; `openssl rand -hex 32` makes one");
     const auto& [first_line, first_roles] = first_lines.try_emplace(token, number, roles).first->second;
     if (first_roles != roles)
@@ -136,7 +136,7 @@ Access Access::from_text(const std::string& text, const std::string& path) {
   return access;
 }
 
-Access Access::only_reading() const {
+Access Access::read_only_copy() const {
   Access limited = *this;
   limited.caller_without_token_.roles = {Role::read};
   for (Token& token : limited.tokens_)

@@ -25,7 +25,7 @@ inline constexpr std::array kRoles{Role::read, Role::ingest, Role::operate, Role
 [[nodiscard]] std::string_view to_string(Role role);
 
 /// Returns whether a host is `localhost`, 127.0.0.1 or ::1.
-[[nodiscard]] bool is_this_machine(std::string_view host);
+[[nodiscard]] bool is_loopback_host(std::string_view host);
 
 struct Caller {
   std::string name;
@@ -48,7 +48,7 @@ class Access {
   [[nodiscard]] static Access from_file(const std::string& path);
 
   /// Returns an Access whose callers may read at most.
-  [[nodiscard]] Access only_reading() const;
+  [[nodiscard]] Access read_only_copy() const;
 
   /// Returns the caller, or the answer that refuses it: 401 without a known token, 403 without the role.
   [[nodiscard]] std::variant<Caller, HttpResponse> check(const HttpRequest& request, Role needed) const;

@@ -15,69 +15,70 @@ namespace {
 constexpr std::chrono::milliseconds kCheckIntervalWithRoom{500};
 constexpr std::chrono::milliseconds kCheckIntervalWhenFull{50};
 constexpr std::chrono::milliseconds kCheckIntervalWithQueue{5};
-constexpr std::chrono::seconds kLongPause{5};
-constexpr unsigned kFilesPerSlot = 3;  // A socket, a spool, and one for stores and destinations.
+constexpr std::chrono::seconds kIdleTimeBeforeEviction{5};
+constexpr unsigned kDescriptorsPerConnection = 3;  // A socket, a spool, and one for stores and destinations.
 
-void shut_down(Slot& slot) {
-  slot.phase = Phase::closing;
+void shut_down(ConnectionSlot& slot) {
+  slot.phase = ConnectionPhase::closing;
   ::shutdown(slot.socket, SHUT_RDWR);
 }
 
 }  // namespace
 
-ConnectionLimiter::ConnectionLimiter(int listener, const HttpServerOptions& options, SparseLog& log)
+ConnectionLimiter::ConnectionLimiter(int listener, const HttpServerOptions& options, RateLimitedLog& log)
     : listener_(listener),
       options_(options),
       log_(log),
-      capacity_(std::max(1U, reserve_descriptors(kFilesPerSlot * options.max_connections) / kFilesPerSlot)),
-      thread_([this] { watch(); }) {}
+      capacity_(std::max(
+          1U, reserve_descriptors(kDescriptorsPerConnection * options.max_connections) / kDescriptorsPerConnection)),
+      thread_([this] { enforce_limits_loop(); }) {}
 
 ConnectionLimiter::~ConnectionLimiter() {
   {
     const std::lock_guard lock{mutex_};
-    ended_ = true;
+    is_stopping_ = true;
   }
   changed_.notify_all();
   thread_.join();
 }
 
-Slot& ConnectionLimiter::admit(int socket) {
+ConnectionSlot& ConnectionLimiter::admit(int socket) {
   const std::lock_guard lock{mutex_};
-  const Moment now = Moment::clock::now();
-  const Moment connected = queue_since_ ? now - time_in_queue(socket) : now;
-  if (queue_since_) queue_since_ = connected;
-  Slot& slot = slots_.emplace_back(socket, peer_of(socket), connected, now);
+  const SteadyTime now = SteadyTime::clock::now();
+  const SteadyTime connected = oldest_queued_at_ ? now - time_in_accept_queue(socket) : now;
+  if (oldest_queued_at_) oldest_queued_at_ = connected;
+  ConnectionSlot& slot = slots_.emplace_back(socket, peer_address_of(socket), connected, now);
   if (slots_.size() >= capacity_) changed_.notify_all();
   return slot;
 }
 
-void ConnectionLimiter::leave(const Slot& slot) {
+void ConnectionLimiter::remove_connection(const ConnectionSlot& slot) {
   const std::lock_guard lock{mutex_};
-  slots_.remove_if([&](const Slot& one) { return &one == &slot; });
+  slots_.remove_if([&](const ConnectionSlot& one) { return &one == &slot; });
 }
 
-void ConnectionLimiter::enter(Slot& slot, Phase phase) {
+void ConnectionLimiter::enter_phase(ConnectionSlot& slot, ConnectionPhase phase) {
   const std::lock_guard lock{mutex_};
-  const Moment now = Moment::clock::now();
-  if (phase == Phase::reader && slot.phase != Phase::closing) last_answer_at_ = now;
-  slot.enter(phase, now);
+  const SteadyTime now = SteadyTime::clock::now();
+  if (phase == ConnectionPhase::sending_response && slot.phase != ConnectionPhase::closing) last_response_at_ = now;
+  slot.enter_phase(phase, now);
 }
 
-void ConnectionLimiter::advance(Slot& slot, std::size_t bytes) {
+void ConnectionLimiter::credit_transferred_bytes(ConnectionSlot& slot, std::size_t bytes) {
   const std::lock_guard lock{mutex_};
-  slot.advance(bytes, Moment::clock::now());
+  slot.credit_transferred_bytes(bytes, SteadyTime::clock::now());
 }
 
-void ConnectionLimiter::watch() {
+void ConnectionLimiter::enforce_limits_loop() {
   std::unique_lock lock{mutex_};
-  while (!ended_) {
-    const Moment now = Moment::clock::now();
+  while (!is_stopping_) {
+    const SteadyTime now = SteadyTime::clock::now();
     const bool is_full = slots_.size() >= capacity_;
-    const std::size_t waiting = is_full || queue_since_ ? queue_length(listener_) : 0;
-    queue_since_ = waiting > 0 ? std::optional{queue_since_.value_or(now)} : std::nullopt;
-    has_long_queue_ = now - queue_since_.value_or(now) > kLongQueue;
+    const std::size_t waiting = is_full || oldest_queued_at_ ? accept_queue_length(listener_) : 0;
+    oldest_queued_at_ = waiting > 0 ? std::optional{oldest_queued_at_.value_or(now)} : std::nullopt;
+    has_long_accept_queue_ = now - oldest_queued_at_.value_or(now) > kLongAcceptQueueWait;
     close_overdue_connections(now);
-    make_room(waiting, now);
+    evict_for_waiting_clients(waiting, now);
     changed_.wait_for(lock, waiting > 0 ? kCheckIntervalWithQueue
                             : is_full   ? kCheckIntervalWhenFull
                                         : kCheckIntervalWithRoom);
@@ -85,27 +86,32 @@ void ConnectionLimiter::watch() {
 }
 
 // These limits apply however busily a client sends. The library closes connections that are silent for `idle`.
-void ConnectionLimiter::close_overdue_connections(Moment now) {
-  for (Slot& slot : slots_) {
+void ConnectionLimiter::close_overdue_connections(SteadyTime now) {
+  for (ConnectionSlot& slot : slots_) {
     Duration limit = options_.idle + options_.longest;
-    if (slot.phase == Phase::head) limit = std::min(limit, options_.head);
-    if (slot.phase == Phase::idle) limit = options_.idle + options_.head;  // A request line may be trickling in.
-    const bool sends = slot.phase != Phase::reader && slot.phase != Phase::handler && slot.phase != Phase::closing;
-    if (sends && now - slot.entered > limit) shut_down(slot);
+    if (slot.phase == ConnectionPhase::head) limit = std::min(limit, options_.head);
+    if (slot.phase == ConnectionPhase::idle)
+      limit = options_.idle + options_.head;  // A request line may be trickling in.
+    const bool sends = slot.phase != ConnectionPhase::sending_response && slot.phase != ConnectionPhase::handler &&
+                       slot.phase != ConnectionPhase::closing;
+    if (sends && now - slot.phase_started_at > limit) shut_down(slot);
   }
 }
 
-void ConnectionLimiter::make_room(std::size_t waiting, Moment now) {
-  const auto stays = [](const Slot& slot) { return slot.phase != Phase::closing; };
+void ConnectionLimiter::evict_for_waiting_clients(std::size_t waiting, SteadyTime now) {
+  const auto stays = [](const ConnectionSlot& slot) { return slot.phase != ConnectionPhase::closing; };
   const auto staying = static_cast<std::size_t>(std::count_if(slots_.begin(), slots_.end(), stays));
   // Only a part is evicted at a time, so that the largest group still stands out from the others.
   for (std::size_t wanted = staying + std::min<std::size_t>(waiting, 1 + capacity_ / 4); wanted > capacity_; --wanted) {
-    Slot* slot = next_to_evict(slots_, now);
+    ConnectionSlot* slot = next_to_evict(slots_, now);
     if (slot == nullptr) return;
     // While responses go out they will free slots, so a client that only pauses need not lose a request.
-    if (slot->phase == Phase::idle && now - last_answer_at_ < kLongQueue && now - slot->entered < kLongPause) return;
-    if (slot->phase != Phase::reader && has_unread_bytes(slot->socket)) {
-      slot->credit_until = std::max(slot->credit_until, now);  // The server is behind, not the client.
+    if (slot->phase == ConnectionPhase::idle && now - last_response_at_ < kLongAcceptQueueWait &&
+        now - slot->phase_started_at < kIdleTimeBeforeEviction)
+      return;
+    if (slot->phase != ConnectionPhase::sending_response && has_unread_bytes(slot->socket)) {
+      slot->progress_credit_until =
+          std::max(slot->progress_credit_until, now);  // The server is behind, not the client.
       continue;
     }
     shut_down(*slot);

@@ -18,38 +18,38 @@ namespace waybill::server {
 class ConnectionLimiter {
  public:
   /// The listening socket, options and log must outlive it.
-  ConnectionLimiter(int listener, const HttpServerOptions& options, SparseLog& log);
+  ConnectionLimiter(int listener, const HttpServerOptions& options, RateLimitedLog& log);
   ~ConnectionLimiter();
   ConnectionLimiter(const ConnectionLimiter&) = delete;
   ConnectionLimiter& operator=(const ConnectionLimiter&) = delete;
 
   /// Returns how many connections may be open: `max_connections`, or fewer under a low limit of open files.
   [[nodiscard]] unsigned capacity() const noexcept { return capacity_; }
-  /// Returns whether clients have been queueing for longer than kLongQueue.
-  [[nodiscard]] bool has_long_queue() const noexcept { return has_long_queue_; }
+  /// Returns whether clients have been queueing for longer than kLongAcceptQueueWait.
+  [[nodiscard]] bool has_long_accept_queue() const noexcept { return has_long_accept_queue_; }
 
-  /// The slot is valid until leave(), which must be called before the socket is closed.
-  [[nodiscard]] Slot& admit(int socket);
-  void leave(const Slot& slot);
-  void enter(Slot& slot, Phase phase);
-  void advance(Slot& slot, std::size_t bytes);
+  /// The slot is valid until remove_connection(), which must be called before the socket is closed.
+  [[nodiscard]] ConnectionSlot& admit(int socket);
+  void remove_connection(const ConnectionSlot& slot);
+  void enter_phase(ConnectionSlot& slot, ConnectionPhase phase);
+  void credit_transferred_bytes(ConnectionSlot& slot, std::size_t bytes);
 
  private:
-  void watch();
-  void close_overdue_connections(Moment now);
-  void make_room(std::size_t waiting, Moment now);
+  void enforce_limits_loop();
+  void close_overdue_connections(SteadyTime now);
+  void evict_for_waiting_clients(std::size_t waiting, SteadyTime now);
 
   const int listener_;
   const HttpServerOptions& options_;
-  SparseLog& log_;
+  RateLimitedLog& log_;
   const unsigned capacity_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::list<Slot> slots_;
-  std::optional<Moment> queue_since_;  ///< No queued client came earlier. It is empty without a queue.
-  Moment last_answer_at_{};
-  std::atomic<bool> has_long_queue_{false};
-  bool ended_{false};
+  std::list<ConnectionSlot> slots_;
+  std::optional<SteadyTime> oldest_queued_at_;  ///< No queued client came earlier. It is empty without a queue.
+  SteadyTime last_response_at_{};
+  std::atomic<bool> has_long_accept_queue_{false};
+  bool is_stopping_{false};
   std::thread thread_;
 };
 

@@ -10,41 +10,42 @@
 
 namespace waybill::server {
 
-using Moment = std::chrono::steady_clock::time_point;
+using SteadyTime = std::chrono::steady_clock::time_point;
 
 /// What a connection waits for.
-enum class Phase {
-  head,      ///< The TLS handshake, or a request's line and headers.
-  unwanted,  ///< The end of a body that is refused anyway.
+enum class ConnectionPhase {
+  head,             ///< The TLS handshake, or a request's line and headers.
+  discarding_body,  ///< The end of a body that is refused anyway.
   body,
-  reader,   ///< The client, which has to read its response.
-  idle,     ///< The next request.
-  handler,  ///< The server itself.
+  sending_response,  ///< The client, which has to read its response.
+  idle,              ///< The next request.
+  handler,           ///< The server itself.
   closing,
 };
 
 /// The state of one open connection.
-struct Slot {
+struct ConnectionSlot {
   /// `connected` is earlier than `now` by the time that it spent in the listener's queue.
-  Slot(int descriptor, std::string client, Moment connected, Moment now);
-  void enter(Phase next, Moment now);
+  ConnectionSlot(int descriptor, std::string client, SteadyTime connected, SteadyTime now);
+  void enter_phase(ConnectionPhase next, SteadyTime now);
   /// Credits the connection for so many transferred bytes of a body or a response.
-  void advance(std::size_t bytes, Moment now);
+  void credit_transferred_bytes(std::size_t bytes, SteadyTime now);
 
   int socket;
   std::string address;
-  Phase phase{Phase::head};
-  Moment entered;       ///< The start of its phase.
-  Moment grace_until;   ///< The connection is not evicted before this, by when a prompt client has left its phase.
-  Moment credit_until;  ///< The credit starts at `entered` and moves on with each byte. The earliest is evicted first.
+  ConnectionPhase phase{ConnectionPhase::head};
+  SteadyTime phase_started_at;  ///< The start of its phase.
+  SteadyTime grace_until;  ///< The connection is not evicted before this, by when a prompt client has left its phase.
+  SteadyTime progress_credit_until;  ///< The credit starts at `phase_started_at` and moves on with each byte. The
+                                     ///< earliest is evicted first.
 };
 
 /// Picks the busiest phase, then the address with most connections in it, then its slowest connection. So a flood
 /// displaces its own kind, even if all clients share one address. Returns nullptr if that connection is still in its
 /// grace period, or if the slots are taken by requests that are being answered.
-[[nodiscard]] Slot* next_to_evict(std::list<Slot>& slots, Moment now);
+[[nodiscard]] ConnectionSlot* next_to_evict(std::list<ConnectionSlot>& slots, SteadyTime now);
 
 /// Once clients have queued for so long, responses close their connections, so that busy clients take turns.
-inline constexpr std::chrono::milliseconds kLongQueue{400};
+inline constexpr std::chrono::milliseconds kLongAcceptQueueWait{400};
 
 }  // namespace waybill::server

@@ -18,12 +18,12 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::size_t kLongestAnswer = 1 << 20;
+constexpr std::size_t kMaxResponseBytes = 1 << 20;
 
 class ClientSocket {
  public:
   ClientSocket(int family, Duration until)
-      : descriptor_(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), until_(until) {}
+      : descriptor_(::socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)), deadline_(until) {}
   ~ClientSocket() { ::close(descriptor_); }
   ClientSocket(const ClientSocket&) = delete;
   ClientSocket& operator=(const ClientSocket&) = delete;
@@ -31,10 +31,10 @@ class ClientSocket {
   /// Returns 0, or the number of the error.
   int exchange(const addrinfo& server, const std::string& request, std::string& answer) const {
     if (::connect(descriptor_, server.ai_addr, server.ai_addrlen) != 0 && errno != EINPROGRESS) return errno;
-    if (!await(POLLOUT)) return ETIMEDOUT;
+    if (!poll_until_deadline(POLLOUT)) return ETIMEDOUT;
     if (::send(descriptor_, request.data(), request.size(), MSG_NOSIGNAL) < 0) return errno;
-    for (std::array<char, 4096> part{}; answer.size() < kLongestAnswer;) {
-      if (!await(POLLIN)) return ETIMEDOUT;
+    for (std::array<char, 4096> part{}; answer.size() < kMaxResponseBytes;) {
+      if (!poll_until_deadline(POLLIN)) return ETIMEDOUT;
       const ssize_t size = ::recv(descriptor_, part.data(), part.size(), 0);
       if (size <= 0) return size == 0 ? 0 : errno;
       answer.append(part.data(), static_cast<std::size_t>(size));
@@ -43,18 +43,18 @@ class ClientSocket {
   }
 
  private:
-  [[nodiscard]] bool await(short event) const {
+  [[nodiscard]] bool poll_until_deadline(short event) const {
     pollfd wanted{descriptor_, event, 0};
-    const auto left = (until_ - steady_time()) / std::chrono::milliseconds{1};
+    const auto left = (deadline_ - steady_time()) / std::chrono::milliseconds{1};
     return left > 0 && ::poll(&wanted, 1, static_cast<int>(left)) > 0;
   }
 
   const int descriptor_;
-  const Duration until_;
+  const Duration deadline_;
 };
 
 /// The answer to a request of HTTP/1.0 is not chunked, and ends with the connection.
-HttpResponse response_in(std::string_view answer) {
+HttpResponse parse_http_response(std::string_view answer) {
   std::string_view status_line = detail::cut_word(answer, '\n');
   (void)detail::cut_word(status_line, ' ');
   HttpResponse response{detail::parse_number<unsigned>(detail::cut_word(status_line, ' ')).value_or(0), {}};
@@ -84,7 +84,7 @@ HttpResponse http_get(const ListenAddress& address, const std::string& target, D
   for (const addrinfo* server = found; server != nullptr; server = server->ai_next) {
     std::string answer;
     error = ClientSocket{server->ai_family, until}.exchange(*server, request, answer);
-    if (error == 0) return response_in(answer);
+    if (error == 0) return parse_http_response(answer);
   }
   throw StorageError(ErrorCode::unavailable, "no answer from " + host + ": " + std::strerror(error));
 }

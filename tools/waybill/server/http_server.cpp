@@ -32,25 +32,26 @@ namespace waybill::server {
 namespace {
 
 constexpr std::size_t kMemoryPerConnection = 32 << 10;  // The memory holds the request line and the headers.
-constexpr std::size_t kBodiesInMemory = 12 << 20;  // All connections together keep so many bytes of bodies in memory.
-constexpr std::size_t kBodiesAtAll = 1 << 30;      // One body of `max_body` is allowed on top.
-constexpr std::chrono::seconds kShutdownGrace{2};  // Responses get so long to be sent at shutdown.
+constexpr std::size_t kMaxBodyBytesInMemory =
+    12 << 20;                                        // All connections together keep so many bytes of bodies in memory.
+constexpr std::size_t kMaxTotalBodyBytes = 1 << 30;  // One body of `max_body` is allowed on top.
+constexpr std::chrono::seconds kShutdownGrace{2};    // Responses get so long to be sent at shutdown.
 
 /// The state of a request from its headers to its response.
 struct IncomingRequest {
-  IncomingRequest(ConnectionLimiter& its_limiter, Slot& its_slot, SpoolSpace& space)
-      : limiter(its_limiter), slot(its_slot), spool(space) {}
+  IncomingRequest(ConnectionLimiter& its_limiter, ConnectionSlot& its_slot, SpoolBudget& spool_budget)
+      : limiter(its_limiter), slot(its_slot), spool(spool_budget) {}
 
   ConnectionLimiter& limiter;
-  Slot& slot;
+  ConnectionSlot& slot;
   HttpRequest request;
   Spool spool;  ///< Holds the request's body, and later that of a long response.
-  std::size_t announced{0};
-  std::size_t received{0};
-  bool is_wanted{true};                 ///< The handler needs the body.
+  std::size_t content_length{0};
+  std::size_t received_bytes{0};
+  bool is_body_wanted{true};            ///< The handler needs the body.
   std::optional<HttpResponse> refusal;  ///< The refusal is sent after the body, as the client might miss it earlier.
   LateAnswer answer;                    ///< The answer is empty until the request is complete.
-  bool is_answer_spooled{false};
+  bool is_response_spooled{false};
 };
 
 /// Counts requests. Thread-safe; add() notifies under the lock, because a waiter may destroy this once it wakes.
@@ -61,11 +62,11 @@ class RequestCount {
     count_ += by;
     if (count_ == 0) changed_.notify_all();
   }
-  void wait_for_none(Duration patience) {
+  void wait_until_zero(Duration patience) {
     std::unique_lock lock{mutex_};
     changed_.wait_for(lock, patience, [this] { return count_ == 0; });
   }
-  void wait_for_none() {
+  void wait_until_zero() {
     std::unique_lock lock{mutex_};
     changed_.wait(lock, [this] { return count_ == 0; });
   }
@@ -88,7 +89,7 @@ class SuspendedConnections {
   void resume(MHD_Connection* connection) {
     {
       const std::lock_guard lock{mutex_};
-      if (std::exchange(is_waking_, true)) {
+      if (std::exchange(is_wakeup_pending_, true)) {
         connections_to_resume_.push_back(connection);
         return;
       }
@@ -97,31 +98,31 @@ class SuspendedConnections {
     count_.add(-1);
   }
   /// Call it on the server's thread for each connection that was resumed.
-  void resume_others() {
+  void resume_queued_connections() {
     std::vector<MHD_Connection*> others;
     {
       const std::lock_guard lock{mutex_};
-      is_waking_ = false;
+      is_wakeup_pending_ = false;
       others.swap(connections_to_resume_);
     }
     for (MHD_Connection* connection : others) MHD_resume_connection(connection);
     count_.add(-static_cast<int>(others.size()));
   }
-  void wait_for_none(Duration patience) { count_.wait_for_none(patience); }
-  void wait_for_none() { count_.wait_for_none(); }
+  void wait_until_zero(Duration patience) { count_.wait_until_zero(patience); }
+  void wait_until_zero() { count_.wait_until_zero(); }
 
  private:
   RequestCount count_;
   std::mutex mutex_;
-  bool is_waking_{false};
+  bool is_wakeup_pending_{false};
   std::vector<MHD_Connection*> connections_to_resume_;
 };
 
-ssize_t read_answer(void* state, std::uint64_t offset, char* into, std::size_t most) {
+ssize_t read_spooled_response(void* state, std::uint64_t offset, char* into, std::size_t most) {
   auto& incoming = *static_cast<IncomingRequest*>(state);
   const auto from = static_cast<std::size_t>(offset);
   const std::size_t count = std::min(most, incoming.spool.size() - from);
-  incoming.limiter.advance(incoming.slot, count);
+  incoming.limiter.credit_transferred_bytes(incoming.slot, count);
   return incoming.spool.read(from, {into, count}) ? static_cast<ssize_t>(count) : MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
@@ -130,8 +131,9 @@ MHD_Result add_field(void* fields, MHD_ValueKind, const char* name, const char* 
   return MHD_YES;
 }
 
-Slot& slot_of(MHD_Connection* connection) {
-  return *static_cast<Slot*>(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
+ConnectionSlot& slot_of(MHD_Connection* connection) {
+  return *static_cast<ConnectionSlot*>(
+      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
 }
 
 /// Returns the GnuTLS priority string that disables all versions below `lowest`.
@@ -167,11 +169,11 @@ struct HttpServer::Impl {
                           : "can't start the HTTP server; check that the key matches the certificate");
   }
   ~Impl() {
-    ending = true;
-    suspended.wait_for_none(kShutdownGrace);
-    has_no_time_left = true;
-    suspended.wait_for_none();  // No connection may be suspended when the daemon stops.
-    unsent.wait_for_none(kShutdownGrace);
+    is_shutting_down = true;
+    suspended.wait_until_zero(kShutdownGrace);
+    is_shutdown_grace_over = true;
+    suspended.wait_until_zero();  // No connection may be suspended when the daemon stops.
+    unsent_responses.wait_until_zero(kShutdownGrace);
     MHD_stop_daemon(daemon);
   }
   Impl(const Impl&) = delete;
@@ -183,7 +185,7 @@ struct HttpServer::Impl {
   MHD_Result take(MHD_Connection* connection, IncomingRequest& incoming, const char* data, std::size_t& size);
   void begin(MHD_Connection* connection, IncomingRequest& incoming);
   [[nodiscard]] HttpResponse handle(IncomingRequest& incoming);
-  [[nodiscard]] HttpResponse spooled(IncomingRequest& incoming, HttpResponse response);
+  [[nodiscard]] HttpResponse spool_large_body(IncomingRequest& incoming, HttpResponse response);
   [[nodiscard]] HttpResponse no_room_response();
   [[nodiscard]] HttpResponse answer_catching_errors(const HttpRequest& request,
                                                     const LateAnswer& answer) const noexcept;
@@ -198,18 +200,18 @@ struct HttpServer::Impl {
   const HttpServerOptions options;
   const Handler handler;
   const LogSink log;
-  SparseLog troubles{log};
-  SparseLog old_clients{log};
+  RateLimitedLog error_log{log};
+  RateLimitedLog outdated_tls_log{log};
   const ListeningSocket listener{options.address};
   MHD_Daemon* daemon{nullptr};
   std::optional<EpollWakeup> wakeup;
-  std::atomic<bool> ending{false};
-  std::atomic<bool> has_no_time_left{false};  ///< Requests that still wait in a lane are then refused.
-  ConnectionLimiter limiter{listener.descriptor(), options, troubles};
-  SpoolSpace space{kBodiesInMemory, kBodiesAtAll + options.max_body};
+  std::atomic<bool> is_shutting_down{false};
+  std::atomic<bool> is_shutdown_grace_over{false};  ///< Requests that still wait in a lane are then refused.
+  ConnectionLimiter limiter{listener.descriptor(), options, error_log};
+  SpoolBudget spool_budget{kMaxBodyBytesInMemory, kMaxTotalBodyBytes + options.max_body};
   SuspendedConnections suspended;
-  RequestCount unsent;                        ///< Requests whose response is not completely sent yet.
-  std::map<std::string_view, Workers> lanes;  ///< Only the server's thread uses them.
+  RequestCount unsent_responses;                        ///< Requests whose response is not completely sent yet.
+  std::map<std::string_view, WorkerPool> worker_pools;  ///< Only the server's thread uses them.
 };
 
 void HttpServer::Impl::start(int socket) {
@@ -219,14 +221,14 @@ void HttpServer::Impl::start(int socket) {
                                     {MHD_OPTION_CONNECTION_LIMIT, as_value(limiter.capacity()), nullptr},
                                     {MHD_OPTION_CONNECTION_TIMEOUT, as_value(seconds), nullptr},
                                     {MHD_OPTION_CONNECTION_MEMORY_LIMIT, as_value(kMemoryPerConnection), nullptr}};
-  const std::string priorities = gnutls_priority_string(options.lowest_tls);
+  const std::string priorities = gnutls_priority_string(options.min_tls_version);
   unsigned flags = MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
   if (options.certificate.empty()) {
     flags |= MHD_USE_EPOLL_INTERNAL_THREAD;
   } else {
     // With epoll, libmicrohttpd 0.9.75 spins for as long as any handshake waits for its client.
     flags |= MHD_USE_TLS | MHD_USE_POLL_INTERNAL_THREAD;
-    if (options.lowest_tls != TlsVersion::v1_0)
+    if (options.min_tls_version != TlsVersion::v1_0)
       items.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(priorities.c_str())});
     items.push_back({MHD_OPTION_HTTPS_MEM_CERT, 0, const_cast<char*>(options.certificate.c_str())});
     items.push_back({MHD_OPTION_HTTPS_MEM_KEY, 0, const_cast<char*>(options.private_key.c_str())});
@@ -246,12 +248,12 @@ void HttpServer::Impl::on_connection(void* self, MHD_Connection* connection, voi
   if (code == MHD_CONNECTION_NOTIFY_STARTED)
     *slot = &limiter.admit(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
   else
-    limiter.leave(*static_cast<Slot*>(*slot));
+    limiter.remove_connection(*static_cast<ConnectionSlot*>(*slot));
 }
 
 void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection* connection) {
   auto& impl = *static_cast<Impl*>(self);
-  impl.limiter.enter(slot_of(connection), Phase::head);
+  impl.limiter.enter_phase(slot_of(connection), ConnectionPhase::head);
   impl.warn_of_old_tls(connection);
   return nullptr;
 }
@@ -259,19 +261,19 @@ void* HttpServer::Impl::on_request_line(void* self, const char*, MHD_Connection*
 void HttpServer::Impl::warn_of_old_tls(MHD_Connection* connection) {
   const MHD_ConnectionInfo* tls = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL);
   if (tls == nullptr || tls->protocol >= GNUTLS_TLS1_2) return;
-  old_clients.tell(LogLevel::warning, "the client " + slot_of(connection).address + " uses TLS " +
-                                          (tls->protocol == GNUTLS_TLS1_1 ? "1.1" : "1.0") +
-                                          ", which is not safe; --tls-min-version 1.2 refuses it");
+  outdated_tls_log.tell(LogLevel::warning, "the client " + slot_of(connection).address + " uses TLS " +
+                                               (tls->protocol == GNUTLS_TLS1_1 ? "1.1" : "1.0") +
+                                               ", which is not safe; --tls-min-version 1.2 refuses it");
 }
 
 void HttpServer::Impl::on_completed(void* self, MHD_Connection* connection, void** state, MHD_RequestTerminationCode) {
   auto& impl = *static_cast<Impl*>(self);
   const std::unique_ptr<IncomingRequest> incoming{static_cast<IncomingRequest*>(std::exchange(*state, nullptr))};
   if (incoming != nullptr && incoming->answer) {
-    impl.suspended.resume_others();  // The client may have gone before take() was called.
-    impl.unsent.add(-1);
+    impl.suspended.resume_queued_connections();  // The client may have gone before take() was called.
+    impl.unsent_responses.add(-1);
   }
-  impl.limiter.enter(slot_of(connection), Phase::idle);
+  impl.limiter.enter_phase(slot_of(connection), ConnectionPhase::idle);
 }
 
 // The library calls this with the headers, for each part of the body, at its end, and when the response is ready.
@@ -279,7 +281,7 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
                                         const char*, const char* data, std::size_t* size, void** state) {
   auto& impl = *static_cast<Impl*>(self);
   if (*state != nullptr) return impl.take(connection, *static_cast<IncomingRequest*>(*state), data, *size);
-  *state = std::make_unique<IncomingRequest>(impl.limiter, slot_of(connection), impl.space).release();
+  *state = std::make_unique<IncomingRequest>(impl.limiter, slot_of(connection), impl.spool_budget).release();
   auto& incoming = *static_cast<IncomingRequest*>(*state);
   HttpRequest& request = incoming.request;
   request.method = method;
@@ -287,46 +289,47 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
   MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, &add_field, &request.query);
   MHD_get_connection_values(connection, MHD_HEADER_KIND, &add_field, &request.headers);
   const std::string_view length = request.header("Content-Length");
-  std::from_chars(length.data(), length.data() + length.size(), incoming.announced);
-  if (incoming.announced > impl.options.max_body) return impl.send(connection, incoming, body_too_long_response());
-  impl.limiter.enter(incoming.slot, Phase::body);
+  std::from_chars(length.data(), length.data() + length.size(), incoming.content_length);
+  if (incoming.content_length > impl.options.max_body) return impl.send(connection, incoming, body_too_long_response());
+  impl.limiter.enter_phase(incoming.slot, ConnectionPhase::body);
   return MHD_YES;
 }
 
 MHD_Result HttpServer::Impl::take(MHD_Connection* connection, IncomingRequest& incoming, const char* data,
                                   std::size_t& size) {
   if (incoming.answer) {
-    suspended.resume_others();
-    return send(connection, incoming, spooled(incoming, answer_catching_errors(incoming.request, incoming.answer)));
+    suspended.resume_queued_connections();
+    return send(connection, incoming,
+                spool_large_body(incoming, answer_catching_errors(incoming.request, incoming.answer)));
   }
   if (size > 0) {
     receive(incoming, {data, std::exchange(size, 0)});
     return MHD_YES;
   }
   if (incoming.refusal) return send(connection, incoming, *incoming.refusal);
-  if (ending) return send(connection, incoming, {503, "the server is shutting down\n"});
+  if (is_shutting_down) return send(connection, incoming, {503, "the server is shutting down\n"});
   begin(connection, incoming);
   return MHD_YES;
 }
 
 void HttpServer::Impl::receive(IncomingRequest& incoming, std::string_view part) {
   // Most bodies arrive in one part, and for them the call of wants_body is skipped.
-  if (incoming.received == 0 && part.size() != incoming.announced && options.wants_body)
-    incoming.is_wanted = options.wants_body(incoming.request);
-  incoming.received += part.size();
-  if (incoming.received > options.max_body) incoming.refusal = body_too_long_response();
-  if (incoming.is_wanted && !incoming.refusal) {
-    if (incoming.spool.append(part)) return limiter.advance(incoming.slot, part.size());
+  if (incoming.received_bytes == 0 && part.size() != incoming.content_length && options.wants_body)
+    incoming.is_body_wanted = options.wants_body(incoming.request);
+  incoming.received_bytes += part.size();
+  if (incoming.received_bytes > options.max_body) incoming.refusal = body_too_long_response();
+  if (incoming.is_body_wanted && !incoming.refusal) {
+    if (incoming.spool.append(part)) return limiter.credit_transferred_bytes(incoming.slot, part.size());
     incoming.refusal = no_room_response();
   }
   incoming.spool.clear();
-  limiter.enter(incoming.slot, Phase::unwanted);
+  limiter.enter_phase(incoming.slot, ConnectionPhase::discarding_body);
 }
 
 // The library ignores a suspended connection. Whoever resumes it, this thread sees it only after the return.
 void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incoming) {
-  limiter.enter(incoming.slot, Phase::handler);
-  unsent.add(1);
+  limiter.enter_phase(incoming.slot, ConnectionPhase::handler);
+  unsent_responses.add(1);
   suspended.add(connection);
   const auto resume = [this, connection] { suspended.resume(connection); };
   const std::size_t length = incoming.spool.size();
@@ -338,7 +341,7 @@ void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incomi
   const auto response = std::make_shared<HttpResponse>(retry_later("too many requests of this kind are waiting\n"));
   incoming.answer = [response] { return std::move(*response); };
   const Load load = options.load ? options.load(incoming.request, length) : Load{};
-  Workers& lane = lanes[load.lane];
+  WorkerPool& lane = worker_pools[load.lane];
   if (load.bytes > 0 && lane.waiting() > limiter.capacity() / 2) return resume();  // Leave slots for other lanes.
   lane.run(load.bytes, [this, &incoming, response, resume] {
     *response = answer_catching_errors(incoming.request, [&] { return handle(incoming); });
@@ -347,23 +350,23 @@ void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incomi
 }
 
 HttpResponse HttpServer::Impl::handle(IncomingRequest& incoming) {
-  if (has_no_time_left) return {503, "the server is shutting down\n"};
+  if (is_shutdown_grace_over) return {503, "the server is shutting down\n"};
   if (incoming.spool.size() > 0) incoming.request.body = incoming.spool.take();
   HttpResponse response = handler(incoming.request);
   std::string{}.swap(incoming.request.body);
-  return spooled(incoming, std::move(response));  // Otherwise long responses would pile up in memory.
+  return spool_large_body(incoming, std::move(response));  // Otherwise long responses would pile up in memory.
 }
 
 /// Moves a long body into the spool.
-HttpResponse HttpServer::Impl::spooled(IncomingRequest& incoming, HttpResponse response) {
+HttpResponse HttpServer::Impl::spool_large_body(IncomingRequest& incoming, HttpResponse response) {
   if (response.body.size() <= Spool::kAlwaysInMemoryBytes) return response;
   if (!incoming.spool.append(std::exchange(response.body, {}))) return no_room_response();
-  incoming.is_answer_spooled = true;
+  incoming.is_response_spooled = true;
   return response;
 }
 
 HttpResponse HttpServer::Impl::no_room_response() {
-  troubles.tell(LogLevel::warning, "HTTP: no room for a long body: too many are under way, or $TMPDIR (/tmp) is full");
+  error_log.tell(LogLevel::warning, "HTTP: no room for a long body: too many are under way, or $TMPDIR (/tmp) is full");
   return retry_later("there is no room for a body of this size now\n");
 }
 
@@ -378,20 +381,20 @@ HttpResponse HttpServer::Impl::answer_catching_errors(const HttpRequest& request
 }
 
 MHD_Result HttpServer::Impl::send(MHD_Connection* connection, IncomingRequest& incoming, const HttpResponse& response) {
-  limiter.enter(incoming.slot, Phase::reader);
+  limiter.enter_phase(incoming.slot, ConnectionPhase::sending_response);
   if (options.answered) options.answered(response.status);
   // The const_cast is safe, as the library only copies the body.
   const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> answer(
-      incoming.is_answer_spooled
-          ? MHD_create_response_from_callback(incoming.spool.size(), Spool::kAlwaysInMemoryBytes, &read_answer,
-                                              &incoming, nullptr)
+      incoming.is_response_spooled
+          ? MHD_create_response_from_callback(incoming.spool.size(), Spool::kAlwaysInMemoryBytes,
+                                              &read_spooled_response, &incoming, nullptr)
           : MHD_create_response_from_buffer(response.body.size(), const_cast<char*>(response.body.data()),
                                             MHD_RESPMEM_MUST_COPY),
       MHD_destroy_response);
   if (answer == nullptr) return MHD_NO;
   MHD_add_response_header(answer.get(), "Content-Type", response.content_type.c_str());
   MHD_add_response_header(answer.get(), "X-Content-Type-Options", "nosniff");
-  if (limiter.has_long_queue()) MHD_add_response_header(answer.get(), "Connection", "close");
+  if (limiter.has_long_accept_queue()) MHD_add_response_header(answer.get(), "Connection", "close");
   for (const auto& [name, value] : response.headers) MHD_add_response_header(answer.get(), name.c_str(), value.c_str());
   return MHD_queue_response(connection, response.status, answer.get());
 }
@@ -401,7 +404,7 @@ void HttpServer::Impl::on_log(void* self, const char* format, va_list arguments)
   std::vsnprintf(line.data(), line.size(), format, arguments);
   std::string_view text{line.data()};
   while (text.ends_with('\n')) text.remove_suffix(1);
-  static_cast<Impl*>(self)->troubles.tell(LogLevel::warning, "HTTP: " + std::string{text});
+  static_cast<Impl*>(self)->error_log.tell(LogLevel::warning, "HTTP: " + std::string{text});
 }
 
 HttpServer::HttpServer(const HttpServerOptions& options, Handler handler, LogSink log)

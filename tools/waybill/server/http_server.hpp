@@ -42,11 +42,11 @@ struct ListenAddress {
   [[nodiscard]] static ListenAddress parse(const std::string& text);
 };
 
-/// Returns the response to a request that a BeginAnswer has accepted.
+/// Returns the response to a request that a AsyncHandler has accepted.
 using LateAnswer = std::function<HttpResponse()>;
 /// Starts to answer a request without blocking. It calls `ready` once, from any thread and possibly before it returns;
 /// the server then calls the LateAnswer. To decline a request, it returns an empty one and never calls `ready`.
-using BeginAnswer = std::function<LateAnswer(const HttpRequest&, std::function<void()> ready)>;
+using AsyncHandler = std::function<LateAnswer(const HttpRequest&, std::function<void()> ready)>;
 
 /// The expected cost of a request. A lane is a class of requests with its own thread pool, so a request waits
 /// only for others in its lane.
@@ -63,13 +63,13 @@ struct HttpServerOptions {
   ListenAddress address{};
   std::string certificate{};  ///< PEM text, with its chain. If it is empty, the server uses no TLS.
   std::string private_key{};  ///< PEM text.
-  TlsVersion lowest_tls{TlsVersion::v1_0};
+  TlsVersion min_tls_version{TlsVersion::v1_0};
   std::size_t max_body{16 << 20};                   ///< In bytes. A longer body is answered with 413.
   unsigned max_connections{512};                    ///< Further clients wait for one to end or be evicted.
   Duration head{std::chrono::seconds{9}};           ///< The limit for the TLS handshake and a request's headers.
   Duration idle{std::chrono::seconds{30}};          ///< A connection that is silent for so long is closed.
   Duration longest{std::chrono::seconds{150}};      ///< A body may take so long plus `idle` to arrive.
-  BeginAnswer begin{};                              ///< If set, it is tried first for bodies up to kShortBody.
+  AsyncHandler begin{};                             ///< If set, it is tried first for bodies up to kShortBody.
   std::function<void(unsigned status)> answered{};  ///< If set, it is called for each response.
   /// Gets the headers, and returns false if the response does not depend on the body, which may then be dropped. It and
   /// `load` must not block or throw, and may be empty.

@@ -15,7 +15,7 @@ namespace waybill::server {
 
 // Notifies systemd without blocking. The protocol is a single datagram, which sd_notify(3) promises to keep, so a
 // device needs no libsystemd for it.
-void tell_service_manager(std::string_view state) noexcept {
+void notify_systemd(std::string_view state) noexcept {
   const char* path = std::getenv("NOTIFY_SOCKET");
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
@@ -31,7 +31,7 @@ void tell_service_manager(std::string_view state) noexcept {
   ::close(fd);
 }
 
-std::optional<Duration> watchdog_limit() noexcept {
+std::optional<Duration> systemd_watchdog_timeout() noexcept {
   const char* text = std::getenv("WATCHDOG_USEC");
   const char* process = std::getenv("WATCHDOG_PID");
   std::int64_t microseconds = 0;

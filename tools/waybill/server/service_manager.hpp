@@ -9,8 +9,8 @@
 namespace waybill::server {
 
 /// Sends a state such as `READY=1` or `WATCHDOG=1` (see sd_notify(3)). It does nothing if no manager asked for them.
-void tell_service_manager(std::string_view state) noexcept;
+void notify_systemd(std::string_view state) noexcept;
 /// Returns how long the manager waits for `WATCHDOG=1` before it ends the service, or nullopt without a watchdog.
-[[nodiscard]] std::optional<Duration> watchdog_limit() noexcept;
+[[nodiscard]] std::optional<Duration> systemd_watchdog_timeout() noexcept;
 
 }  // namespace waybill::server

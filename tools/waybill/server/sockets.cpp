@@ -24,8 +24,8 @@
 namespace waybill::server {
 namespace {
 
-constexpr int kBacklog = 4096;          // A client that finds the queue full retries only after a second.
-constexpr int kMostUnsent = 128 << 10;  // Otherwise the kernel keeps megabytes for a client that does not read.
+constexpr int kListenBacklog = 4096;        // A client that finds the queue full retries only after a second.
+constexpr int kMaxUnsentBytes = 128 << 10;  // Otherwise the kernel keeps megabytes for a client that does not read.
 
 using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
 
@@ -45,7 +45,7 @@ int listen_on(const ListenAddress& address) {
   const int fd = ::socket(list->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   const int yes = 1;
   if (fd >= 0 && ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
-      ::bind(fd, list->ai_addr, list->ai_addrlen) == 0 && ::listen(fd, kBacklog) == 0)
+      ::bind(fd, list->ai_addr, list->ai_addrlen) == 0 && ::listen(fd, kListenBacklog) == 0)
     return fd;
   const std::string why = std::strerror(errno);
   if (fd >= 0) ::close(fd);
@@ -75,23 +75,23 @@ tcp_info tcp_info_of(int socket) {
 
 ListeningSocket::ListeningSocket(const ListenAddress& address) : descriptor_(listen_on(address)) {
   // The option is inherited.
-  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMostUnsent, sizeof kMostUnsent);
+  ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMaxUnsentBytes, sizeof kMaxUnsentBytes);
 }
 
 ListeningSocket::~ListeningSocket() { ::close(descriptor_); }
 
 std::uint16_t ListeningSocket::port() const noexcept { return port_of(descriptor_); }
 
-std::size_t queue_length(int listener) {
+std::size_t accept_queue_length(int listener) {
   pollfd waiting{listener, POLLIN, 0};
   if (::poll(&waiting, 1, 0) != 1) return 0;
   return std::max(1U, tcp_info_of(listener).tcpi_unacked);  // For a listener, this field is the queue's length.
 }
 
 // Nothing was sent yet, so this counts from the handshake.
-Duration time_in_queue(int socket) { return std::chrono::milliseconds{tcp_info_of(socket).tcpi_last_data_sent}; }
+Duration time_in_accept_queue(int socket) { return std::chrono::milliseconds{tcp_info_of(socket).tcpi_last_data_sent}; }
 
-std::string peer_of(int socket) {
+std::string peer_address_of(int socket) {
   sockaddr_storage address{};
   socklen_t length = sizeof address;
   std::array<char, NI_MAXHOST> host{};

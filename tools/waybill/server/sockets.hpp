@@ -25,11 +25,11 @@ class ListeningSocket {
 };
 
 /// Returns the number of connections that wait to be accepted.
-[[nodiscard]] std::size_t queue_length(int listener);
+[[nodiscard]] std::size_t accept_queue_length(int listener);
 /// Returns how long a connection that was just accepted had waited.
-[[nodiscard]] Duration time_in_queue(int socket);
+[[nodiscard]] Duration time_in_accept_queue(int socket);
 /// Returns the client's address without its port, or nothing if the client has gone.
-[[nodiscard]] std::string peer_of(int socket);
+[[nodiscard]] std::string peer_address_of(int socket);
 [[nodiscard]] bool has_unread_bytes(int socket);
 /// Returns how many more files this process can open, up to `wanted`. Raises the soft limit as far as needed.
 [[nodiscard]] unsigned reserve_descriptors(unsigned wanted);

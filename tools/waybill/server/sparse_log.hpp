@@ -12,31 +12,31 @@
 namespace waybill::server {
 
 /// Logs each distinct line once a minute, and at most 64 lines a minute. Thread-safe.
-class SparseLog {
+class RateLimitedLog {
  public:
   /// The sink may be empty.
-  explicit SparseLog(LogSink sink) : sink_(std::move(sink)) {}
+  explicit RateLimitedLog(LogSink sink) : sink_(std::move(sink)) {}
 
   void tell(LogLevel level, const std::string& line) {
     if (sink_ && admit_line(line)) sink_(level, line);
   }
 
  private:
-  static constexpr std::size_t kMostLines = 64;
+  static constexpr std::size_t kMaxLinesPerMinute = 64;
 
   bool admit_line(const std::string& line) {
     const std::lock_guard lock{mutex_};
-    if (const auto now = std::chrono::steady_clock::now(); now >= forget_at_) {
+    if (const auto now = std::chrono::steady_clock::now(); now >= window_ends_at_) {
       recently_logged_.clear();
-      forget_at_ = now + std::chrono::minutes{1};
+      window_ends_at_ = now + std::chrono::minutes{1};
     }
-    return recently_logged_.size() < kMostLines && recently_logged_.insert(line).second;
+    return recently_logged_.size() < kMaxLinesPerMinute && recently_logged_.insert(line).second;
   }
 
   const LogSink sink_;
   std::mutex mutex_;
   std::set<std::string> recently_logged_;
-  std::chrono::steady_clock::time_point forget_at_{};
+  std::chrono::steady_clock::time_point window_ends_at_{};
 };
 
 }  // namespace waybill::server

@@ -22,23 +22,23 @@ bool write_whole(int file, std::string_view bytes) {
 
 bool Spool::append(std::string_view bytes) {
   size_ += bytes.size();
-  space_.all += bytes.size();
-  if (keep(bytes)) return true;
+  budget_.all += bytes.size();
+  if (write_to_memory_or_file(bytes)) return true;
   clear();
   return false;
 }
 
-bool Spool::keep(std::string_view bytes) {
+bool Spool::write_to_memory_or_file(std::string_view bytes) {
   if (size_ > kAlwaysInMemoryBytes) {
-    if (space_.all > space_.most) return false;
-    if (file_ < 0 && space_.in_memory + bytes.size() > space_.most_in_memory) {
+    if (budget_.all > budget_.max_total_bytes) return false;
+    if (file_ < 0 && budget_.in_memory + bytes.size() > budget_.max_memory_bytes) {
       file_ = detail::open_temporary_file();
-      if (file_ >= 0 && !write_whole(file_, take_memory())) return false;
+      if (file_ >= 0 && !write_whole(file_, release_memory_buffer())) return false;
     }
   }
   if (file_ >= 0) return write_whole(file_, bytes);
   memory_ += bytes;
-  space_.in_memory += bytes.size();
+  budget_.in_memory += bytes.size();
   return true;
 }
 
@@ -48,7 +48,7 @@ bool Spool::read(std::size_t offset, std::span<char> into) const {
 }
 
 std::string Spool::take() {
-  std::string bytes = take_memory();
+  std::string bytes = release_memory_buffer();
   if (file_ >= 0) {
     bytes.resize(size_);
     if (!read(0, bytes)) throw std::system_error(errno, std::generic_category(), "reading a body's temporary file");
@@ -58,13 +58,13 @@ std::string Spool::take() {
 }
 
 void Spool::clear() {
-  take_memory();
-  space_.all -= std::exchange(size_, 0);
+  release_memory_buffer();
+  budget_.all -= std::exchange(size_, 0);
   if (file_ >= 0) ::close(std::exchange(file_, -1));
 }
 
-std::string Spool::take_memory() {
-  space_.in_memory -= memory_.size();
+std::string Spool::release_memory_buffer() {
+  budget_.in_memory -= memory_.size();
   return std::exchange(memory_, {});
 }
 

@@ -10,9 +10,9 @@
 namespace waybill::server {
 
 /// The limits and current totals of all spools of one server, in bytes. Thread-safe.
-struct SpoolSpace {
-  const std::size_t most_in_memory;
-  const std::size_t most;
+struct SpoolBudget {
+  const std::size_t max_memory_bytes;
+  const std::size_t max_total_bytes;
   std::atomic<std::size_t> in_memory{0};
   std::atomic<std::size_t> all{0};
 };
@@ -23,7 +23,7 @@ class Spool {
  public:
   static constexpr std::size_t kAlwaysInMemoryBytes = 16 << 10;  ///< A body up to this size always stays in memory.
 
-  explicit Spool(SpoolSpace& space) : space_(space) {}
+  explicit Spool(SpoolBudget& space) : budget_(space) {}
   ~Spool() { clear(); }
   Spool(const Spool&) = delete;
   Spool& operator=(const Spool&) = delete;
@@ -39,10 +39,10 @@ class Spool {
   [[nodiscard]] bool is_in_memory() const noexcept { return file_ < 0; }
 
  private:
-  [[nodiscard]] bool keep(std::string_view bytes);
-  std::string take_memory();
+  [[nodiscard]] bool write_to_memory_or_file(std::string_view bytes);
+  std::string release_memory_buffer();
 
-  SpoolSpace& space_;
+  SpoolBudget& budget_;
   std::string memory_;  ///< The buffer is empty once there is a file.
   int file_{-1};
   std::size_t size_{0};

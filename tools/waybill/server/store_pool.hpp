@@ -12,11 +12,11 @@
 
 namespace waybill::server {
 
-/// Keeps what one request opened for the next, and has at most kMostOpen stores open, so that a burst of requests can't
-/// use up the connections of the application's database. Thread-safe.
+/// Keeps what one request opened for the next, and has at most kMaxOpenConnections stores open, so that a burst of
+/// requests can't use up the connections of the application's database. Thread-safe.
 class StorePool {
  public:
-  static constexpr std::size_t kMostOpen = 16;
+  static constexpr std::size_t kMaxOpenConnections = 16;
 
   using OpenRepository = std::function<std::unique_ptr<IEventRepository>()>;
   explicit StorePool(OpenRepository open) : open_store_(std::move(open)) {}
@@ -26,28 +26,29 @@ class StorePool {
   template <class Work>
   auto use(Work work) {
     const UsePermit place(*this);
-    std::unique_ptr<IEventRepository> store = take();
+    std::unique_ptr<IEventRepository> store = acquire_connection();
     auto result = work(*store);
-    give_back(std::move(store));
+    release_connection(std::move(store));
     return result;
   }
 
  private:
-  static constexpr std::size_t kMostIdle = 8;
-  static constexpr std::chrono::seconds kLongestWait{30};
+  static constexpr std::size_t kMaxIdleConnections = 8;
+  static constexpr std::chrono::seconds kAcquireTimeout{30};
 
   /// The right to have one store in use. A store is opened only while none is idle, so this bounds them all.
   class UsePermit {
    public:
     explicit UsePermit(StorePool& pool) : pool_(pool) {
       std::unique_lock lock(pool_.mutex_);
-      if (!pool_.permit_released_.wait_for(lock, kLongestWait, [this] { return pool_.in_use_ < kMostOpen; }))
+      if (!pool_.permit_released_.wait_for(lock, kAcquireTimeout,
+                                           [this] { return pool_.connections_in_use_ < kMaxOpenConnections; }))
         throw StorageError(ErrorCode::busy, "other requests keep all connections to the store busy; try again");
-      ++pool_.in_use_;
+      ++pool_.connections_in_use_;
     }
     ~UsePermit() {
       const std::lock_guard lock(pool_.mutex_);
-      --pool_.in_use_;
+      --pool_.connections_in_use_;
       pool_.permit_released_.notify_one();
     }
     UsePermit(const UsePermit&) = delete;
@@ -57,7 +58,7 @@ class StorePool {
     StorePool& pool_;
   };
 
-  [[nodiscard]] std::unique_ptr<IEventRepository> take() {
+  [[nodiscard]] std::unique_ptr<IEventRepository> acquire_connection() {
     {
       const std::lock_guard lock(mutex_);
       if (!idle_.empty()) {
@@ -68,15 +69,15 @@ class StorePool {
     }
     return open_store_();
   }
-  void give_back(std::unique_ptr<IEventRepository> store) {
+  void release_connection(std::unique_ptr<IEventRepository> store) {
     const std::lock_guard lock(mutex_);
-    if (idle_.size() < kMostIdle) idle_.push_back(std::move(store));
+    if (idle_.size() < kMaxIdleConnections) idle_.push_back(std::move(store));
   }
 
   OpenRepository open_store_;
   std::mutex mutex_;
   std::condition_variable permit_released_;
-  std::size_t in_use_{0};
+  std::size_t connections_in_use_{0};
   std::vector<std::unique_ptr<IEventRepository>> idle_;
 };
 

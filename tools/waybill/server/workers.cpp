@@ -9,11 +9,11 @@
 namespace waybill::server {
 namespace {
 
-constexpr std::size_t kMostThreads = 64;
+constexpr std::size_t kMaxWorkerThreads = 64;
 
 }  // namespace
 
-Workers::~Workers() {
+WorkerPool::~WorkerPool() {
   {
     const std::lock_guard lock{mutex_};
     is_stopping_ = true;
@@ -22,20 +22,20 @@ Workers::~Workers() {
   for (std::thread& thread : threads_) thread.join();
 }
 
-void Workers::run(std::size_t bytes, std::function<void()> job) {
+void WorkerPool::run(std::size_t bytes, std::function<void()> job) {
   const std::lock_guard lock{mutex_};
   waiting_jobs_.push_back({bytes, std::move(job)});
-  admit();
+  admit_waiting_jobs();
 }
 
-std::size_t Workers::waiting() {
+std::size_t WorkerPool::waiting() {
   const std::lock_guard lock{mutex_};
   return waiting_jobs_.size();
 }
 
-void Workers::admit() {
-  while (!waiting_jobs_.empty() && active_jobs_ < kMostThreads &&
-         (active_jobs_ < 2 || active_bytes_ + waiting_jobs_.front().bytes <= kMostBytes)) {
+void WorkerPool::admit_waiting_jobs() {
+  while (!waiting_jobs_.empty() && active_jobs_ < kMaxWorkerThreads &&
+         (active_jobs_ < 2 || active_bytes_ + waiting_jobs_.front().bytes <= kMaxActiveBytes)) {
     ++active_jobs_;
     active_bytes_ += waiting_jobs_.front().bytes;
     admitted_jobs_.push_back(std::move(waiting_jobs_.front()));
@@ -45,7 +45,7 @@ void Workers::admit() {
   }
 }
 
-void Workers::work() {
+void WorkerPool::work() {
   std::unique_lock lock{mutex_};
   for (;;) {
     changed_.wait(lock, [this] { return is_stopping_ || !admitted_jobs_.empty(); });
@@ -57,7 +57,7 @@ void Workers::work() {
     lock.lock();
     --active_jobs_;
     active_bytes_ -= job.bytes;
-    admit();
+    admit_waiting_jobs();
   }
 }
 

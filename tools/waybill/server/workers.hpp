@@ -11,17 +11,17 @@
 
 namespace waybill::server {
 
-/// Runs up to 64 jobs at once, as long as their bytes add up to no more than kMostBytes. Two jobs may always run. Jobs
-/// begin in order. Thread-safe.
-class Workers {
+/// Runs up to 64 jobs at once, as long as their bytes add up to no more than kMaxActiveBytes. Two jobs may always run.
+/// Jobs begin in order. Thread-safe.
+class WorkerPool {
  public:
-  static constexpr std::size_t kMostBytes = 4 << 20;
+  static constexpr std::size_t kMaxActiveBytes = 4 << 20;
 
-  Workers() = default;
+  WorkerPool() = default;
   /// Finishes all jobs that were submitted.
-  ~Workers();
-  Workers(const Workers&) = delete;
-  Workers& operator=(const Workers&) = delete;
+  ~WorkerPool();
+  WorkerPool(const WorkerPool&) = delete;
+  WorkerPool& operator=(const WorkerPool&) = delete;
 
   /// The job must not throw.
   void run(std::size_t bytes, std::function<void()> job);
@@ -34,7 +34,7 @@ class Workers {
     std::function<void()> call;
   };
 
-  void admit();
+  void admit_waiting_jobs();
   void work();
 
   std::mutex mutex_;

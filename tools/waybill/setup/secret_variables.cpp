@@ -42,26 +42,26 @@ std::string kind_of_secret(std::string_view before, std::string_view after) {
 
 }  // namespace
 
-std::string without_references(std::string_view text) {
+std::string escape_variable_syntax(std::string_view text) {
   std::string plain;
   for (std::size_t at = 0; at < text.size(); ++at) plain.append(text.substr(at).starts_with("${") ? 2 : 1, text[at]);
   return plain;
 }
 
-std::string SecretVariables::take_from_url(const std::string& url, const std::string& prefix) {
+std::string SecretVariables::extract_url_secrets(const std::string& url, const std::string& prefix) {
   const std::string_view text = url;
   std::string rest;
   std::size_t done = 0;
   for (const auto [begin, end] : secret_ranges_in_url(text)) {
-    rest += without_references(text.substr(done, begin - done));
-    rest +=
-        take(prefix + "_" + kind_of_secret(text.substr(0, begin), text.substr(end)), text.substr(begin, end - begin));
+    rest += escape_variable_syntax(text.substr(done, begin - done));
+    rest += add_variable(prefix + "_" + kind_of_secret(text.substr(0, begin), text.substr(end)),
+                         text.substr(begin, end - begin));
     done = end;
   }
-  return rest + without_references(text.substr(done));
+  return rest + escape_variable_syntax(text.substr(done));
 }
 
-std::string SecretVariables::take(const std::string& name, std::string_view value) {
+std::string SecretVariables::add_variable(const std::string& name, std::string_view value) {
   const std::vector<std::string> taken = names();
   std::string free = name;
   for (int number = 2; std::find(taken.begin(), taken.end(), free) != taken.end(); ++number)
@@ -76,7 +76,7 @@ std::vector<std::string> SecretVariables::names() const {
   return all;
 }
 
-std::string SecretVariables::file_text() const {
+std::string SecretVariables::env_file_text() const {
   if (values_.empty()) return {};
   std::string text =
       "# Waybill's secrets. Keep this file out of version control.\n"

@@ -34,7 +34,7 @@ std::string toml_comment(const std::string& sentences) {
 std::string toml_list(const std::vector<std::string>& values, bool are_texts) {
   std::string list;
   for (const std::string& value : values)
-    list.append(list.empty() ? "" : ", ").append(are_texts ? toml_string(without_references(value)) : value);
+    list.append(list.empty() ? "" : ", ").append(are_texts ? toml_string(escape_variable_syntax(value)) : value);
   return values.size() == 1 ? list : "[" + list + "]";
 }
 
@@ -42,7 +42,7 @@ std::string toml_list(const std::vector<std::string>& values, bool are_texts) {
 std::string table_section(const std::string& heading, const TableModel& model) {
   std::string text = "\n[" + heading + "]\n";
   const auto add = [&](const std::string& key, const std::string& value) {
-    if (!value.empty()) text += toml_line(key, without_references(value));
+    if (!value.empty()) text += toml_line(key, escape_variable_syntax(value));
   };
   add("name", model.table);
   add("layout", model.layout);
@@ -56,7 +56,7 @@ std::string table_section(const std::string& heading, const TableModel& model) {
        {std::pair{"columns.", &model.columns}, {"constants.", &model.constants}, {"paths.", &model.paths}})
     for (const auto& [field, value] : *fields)
       text += toml_line(kind + (field.find('.') == std::string::npos ? field : toml_string(field)),
-                        without_references(value));
+                        escape_variable_syntax(value));
   const StatusValues& status = model.status;
   for (const auto& [name, values] : {std::pair{"pending", &status.pending},
                                      {"in_progress", &status.in_progress},
@@ -78,22 +78,22 @@ std::string route_section(const RouteOptions& route, SecretVariables& secrets) {
     const Url parsed = Url::parse(url);
     const std::string* value = parsed.option(key);
     if (value == nullptr || value->empty() || printable_line(*value) != *value) continue;
-    keys += toml_line(key, secrets.take(variable, *value));
+    keys += toml_line(key, secrets.add_variable(variable, *value));
     set_url_option(url, key, "");
   }
   const std::string match =
-      route.pattern == RoutePattern{} ? "" : toml_line("match", without_references(route.pattern.to_string()));
-  return "[[route]]\n" + match + toml_line("to", secrets.take_from_url(url, "WAYBILL_DESTINATION")) + keys;
+      route.pattern == RoutePattern{} ? "" : toml_line("match", escape_variable_syntax(route.pattern.to_string()));
+  return "[[route]]\n" + match + toml_line("to", secrets.extract_url_secrets(url, "WAYBILL_DESTINATION")) + keys;
 }
 
-std::string database_part(const SetupChoices& choices, SecretVariables& secrets) {
+std::string database_toml(const SetupChoices& choices, SecretVariables& secrets) {
   const DatabaseSurvey& database = choices.database;
-  const std::string url = secrets.take_from_url(database.url, "WAYBILL_DATABASE");
+  const std::string url = secrets.extract_url_secrets(database.url, "WAYBILL_DATABASE");
   if (!database.follows_log)
     return toml_comment("The table " + database.table_name + " is polled: " + database.reason + ".") +
            toml_line("store", url) + (database.table ? table_section("table", *database.table) : "");
   return toml_comment("Events wait here until they are delivered. Keep this file on a disk that lasts.") +
-         toml_line("store", without_references(choices.store_of_log)) + "\n" +
+         toml_line("store", escape_variable_syntax(choices.log_target_store_url)) + "\n" +
          toml_comment("The rows of " + database.table_name + " are read from the log: " + database.reason + ".") +
          "[[source]]\n" + toml_line("url", url) +
          (database.table ? table_section("source.table", *database.table) : "");
@@ -101,8 +101,8 @@ std::string database_part(const SetupChoices& choices, SecretVariables& secrets)
 
 }  // namespace
 
-std::string setup_text(const SetupChoices& choices, SecretVariables& secrets) {
-  std::string body = database_part(choices, secrets) + "\n" +
+std::string generate_config_toml(const SetupChoices& choices, SecretVariables& secrets) {
+  std::string body = database_toml(choices, secrets) + "\n" +
                      toml_comment("Where events go. A further [[route]] with match = \"order.*\" takes those topics.");
   for (const RouteOptions& route : choices.routes)
     body += (&route == &choices.routes.front() ? "" : "\n") + route_section(route, secrets);

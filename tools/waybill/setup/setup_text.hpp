@@ -12,13 +12,13 @@ namespace waybill::cli {
 
 struct SetupChoices {
   DatabaseSurvey database{};
-  std::string store_of_log{};  ///< The URL of the store that takes the events, if the log is followed.
+  std::string log_target_store_url{};  ///< The URL of the store that takes the events, if the log is followed.
   std::vector<RouteOptions> routes{};
   std::string preset{};
   std::string env_file{};  ///< The name has no folder, since the file lies beside the configuration.
 };
 
 /// Returns the TOML, with comments. Its secrets go to `secrets`.
-[[nodiscard]] std::string setup_text(const SetupChoices& choices, SecretVariables& secrets);
+[[nodiscard]] std::string generate_config_toml(const SetupChoices& choices, SecretVariables& secrets);
 
 }  // namespace waybill::cli

@@ -56,7 +56,7 @@ bool lacks_tables(const StorageError& error) {
 ///
 /// Such a store exists if a migration tool made the tables, or a crash came before the rules were stored. Once a relay
 /// has run, only an operator may adopt a preset, since it deletes old events.
-void give_preset_if_unused(const Session& session) {
+void apply_preset_to_unused_store(const Session& session) {
   Url url = session.store_url();
   const std::string preset = url.option("preset") != nullptr ? *url.option("preset") : "";
   // This opening must not warn that the preset is missing. An order of drops may be valid only with that preset.
@@ -71,7 +71,7 @@ void give_preset_if_unused(const Session& session) {
 void require_writable_store(const std::string& path) {
   const std::string real = std::filesystem::weakly_canonical(path).string();
   for (const char* suffix : {"", "-wal", "-shm"})
-    if (!could_write(real + suffix))
+    if (!is_writable_or_creatable(real + suffix))
       throw StorageError(ErrorCode::denied, "can't write '" + real + suffix +
                                                 "': its folder must be there, and both writable for this user");
 }
@@ -88,7 +88,7 @@ std::unique_ptr<IEventRepository> create_store(const Session& session, const Url
 
 void create_missing_tables(const Session& session) {
   try {
-    give_preset_if_unused(session);
+    apply_preset_to_unused_store(session);
   } catch (const StorageError& error) {
     if (!lacks_tables(error)) throw;
     const std::string path = store_file(session.store_url()).path;
@@ -97,7 +97,7 @@ void create_missing_tables(const Session& session) {
                                          "' is gone, with its events; `waybill restore` brings a backup back");
     const auto store = create_store(session, session.store_url());
     session.log()(LogLevel::info,
-                  "created the tables of " + session.store_name() + without_preset_in_words(*store, session));
+                  "created the tables of " + session.store_name() + missing_preset_notice(*store, session));
   }
 }
 
@@ -116,7 +116,7 @@ std::string preset_command_for(const IEventRepository& store, const Session& ses
   return command_for(session, "init") + " --preset " + detail::recommended_preset(store.store_traits().spares_flash);
 }
 
-std::string without_preset_in_words(IEventRepository& store, const Session& session) {
+std::string missing_preset_notice(IEventRepository& store, const Session& session) {
   const StoreRules rules = read_rules(store);
   if (rules.find("preset") != nullptr || store.store_traits().is_in_memory) return {};
   std::string off;
@@ -159,7 +159,7 @@ bool check_store(const Session& session, bool create_tables) {
   }
 }
 
-bool could_write(const std::string& path) {
+bool is_writable_or_creatable(const std::string& path) {
   if (::access(path.c_str(), W_OK) == 0) return !std::filesystem::is_directory(path);
   return errno == ENOENT && ::access(containing_folder(path).c_str(), W_OK) == 0;
 }

@@ -23,14 +23,14 @@ void create_missing_tables(const Session& session);
 /// Returns the command that gives the store the preset that suits it.
 [[nodiscard]] std::string preset_command_for(const IEventRepository& store, const Session& session);
 /// Returns the end of a sentence that says what is off in a store without a preset, or "". Throws StorageError.
-[[nodiscard]] std::string without_preset_in_words(IEventRepository& store, const Session& session);
+[[nodiscard]] std::string missing_preset_notice(IEventRepository& store, const Session& session);
 
 /// Implements `--check`: throws what opening the store for work would throw. Returns false if there is nothing to open
 /// yet, because the start will create it.
 bool check_store(const Session& session, bool create_tables);
 
 /// Returns whether this user could write the file, or else make it. Does neither.
-[[nodiscard]] bool could_write(const std::string& path);
+[[nodiscard]] bool is_writable_or_creatable(const std::string& path);
 
 /// Returns the existing table that the store's URL or the configuration names. Throws ConfigError.
 [[nodiscard]] std::optional<TableModel> adopted_table_of(const Session& session);

@@ -21,30 +21,30 @@
 namespace waybill::cli {
 namespace {
 
-using GivenField = nlohmann::json;
-using ShownField = nlohmann::ordered_json;
+using InputJson = nlohmann::json;
+using OutputJson = nlohmann::ordered_json;
 
-constexpr std::array<const char*, 2> kShapeOptions{"fields", "template"};
+constexpr std::array<const char*, 2> kPayloadFormatOptions{"fields", "template"};
 constexpr std::array<const char*, 2> kHeaderOptions{kHeaderKey, kBearerTokenKey};
-constexpr std::size_t kMostAttempts = 1'000'000;
+constexpr std::size_t kMaxSubscriptionAttempts = 1'000'000;
 
-std::string field_text(const GivenField& value) {
+std::string field_text(const InputJson& value) {
   if (value.is_null()) return {};
   if (!value.is_string()) throw ConfigError("must be a text");
   return value.get<std::string>();
 }
 
-std::vector<std::string> field_list(const GivenField& value) {
+std::vector<std::string> field_list(const InputJson& value) {
   if (value.is_null() || value == "") return {};
   std::vector<std::string> texts;
-  for (const GivenField& one : value.is_array() ? value : GivenField::array({value})) {
+  for (const InputJson& one : value.is_array() ? value : InputJson::array({value})) {
     if (!one.is_string()) throw ConfigError("must be a text, or a list of texts");
     texts.push_back(one.get<std::string>());
   }
   return texts;
 }
 
-ShownField text_or_null(const std::string& text) { return text.empty() ? ShownField() : ShownField(text); }
+OutputJson text_or_null(const std::string& text) { return text.empty() ? OutputJson() : OutputJson(text); }
 
 /// Returns an empty text if `to` does not parse, since a configured subscription stores it only for display.
 std::string url_option(const std::string& to, const char* option) {
@@ -68,12 +68,12 @@ bool is_same_server(const std::string& one, const std::string& other) {
 /// Keeps the options `fields` and `template` of the old URL, so that the new address gets no parts of the payload that
 /// were withheld from the old one. Keeps the headers and the token only for the same server, because whoever may change
 /// the address need not be allowed to read them.
-void set_destination(const GivenField& value, Subscription& subscription) {
+void set_destination(const InputJson& value, Subscription& subscription) {
   std::string to = field_text(value);
   if (to.empty()) throw ConfigError("must be a URL, such as https://example.com/hook");
   if (to.find("***") != std::string::npos) throw ConfigError("*** stands for a secret that was hidden; write it out");
   (void)Url::parse(to);
-  for (const char* option : kShapeOptions)
+  for (const char* option : kPayloadFormatOptions)
     if (url_option(to, option).empty()) set_url_option(to, option, url_option(subscription.to, option));
   for (const char* option : kHeaderOptions)
     if (const std::string kept = url_option(subscription.to, option);
@@ -88,119 +88,120 @@ std::vector<std::string> headers_in(const Subscription& subscription) {
 }
 
 /// Hides the value. For a configured subscription, the store does not have the name either.
-std::string hidden_header(const std::string& line) {
+std::string redacted_header(const std::string& line) {
   return line.find(':') == std::string::npos ? "***" : line.substr(0, line.find(':')) + ": ***";
 }
 
 /// `Name: ***`, as it is shown, keeps the value: one header can be changed without knowing the others.
-void set_headers(const GivenField& value, Subscription& subscription) {
+void set_headers(const InputJson& value, Subscription& subscription) {
   const std::vector<std::string> before = headers_in(subscription);
   std::vector<std::string> headers = field_list(value);
   for (std::string& line : headers) {
     const std::size_t begin = line.find_first_not_of(' ', line.find(':') + 1);
     if (begin == std::string::npos || line.substr(begin) != "***") continue;
     const auto kept = std::find_if(before.begin(), before.end(), [&](const std::string& old) {
-      return ::strcasecmp(hidden_header(old).c_str(), hidden_header(line).c_str()) == 0;
+      return ::strcasecmp(redacted_header(old).c_str(), redacted_header(line).c_str()) == 0;
     });
     if (kept == before.end())
-      throw ConfigError("'" + hidden_header(line) + "' keeps a value, but there is none for this server; write it out");
+      throw ConfigError("'" + redacted_header(line) +
+                        "' keeps a value, but there is none for this server; write it out");
     line = *kept;
   }
   set_url_option(subscription.to, kHeaderKey, header_lines(headers));
 }
 
-ShownField hidden_headers(const Subscription& subscription) {
-  ShownField list = ShownField::array();
-  for (const std::string& line : headers_in(subscription)) list.push_back(hidden_header(line));
+OutputJson redacted_headers(const Subscription& subscription) {
+  OutputJson list = OutputJson::array();
+  for (const std::string& line : headers_in(subscription)) list.push_back(redacted_header(line));
   return list;
 }
 
-void set_bearer_token(const GivenField& value, Subscription& subscription) {
+void set_bearer_token(const InputJson& value, Subscription& subscription) {
   if (value != "***") return set_url_option(subscription.to, kBearerTokenKey, field_text(value));
   if (url_option(subscription.to, kBearerTokenKey).empty())
     throw ConfigError("*** keeps a token, but there is none for this server; write it out");
 }
 
-void set_chosen_members(const GivenField& value, Subscription& subscription) {
+void set_payload_fields(const InputJson& value, Subscription& subscription) {
   set_url_option(subscription.to, "fields", CLI::detail::join(field_list(value), ","));
 }
 
-void set_template(const GivenField& value, Subscription& subscription) {
+void set_template(const InputJson& value, Subscription& subscription) {
   if (value == "***") throw ConfigError("*** stands for a template that was hidden; write it out");
   set_url_option(subscription.to, "template", field_text(value));
 }
 
-void set_member_matches(const GivenField& value, Subscription& subscription) {
+void set_member_matches(const InputJson& value, Subscription& subscription) {
   subscription.wants.members.clear();
   for (const std::string& one : field_list(value)) subscription.wants.members.push_back(MemberMatch::parse(one));
 }
 
-ShownField member_matches_of(const Subscription& subscription) {
-  ShownField list = ShownField::array();
+OutputJson member_matches_of(const Subscription& subscription) {
+  OutputJson list = OutputJson::array();
   for (const MemberMatch& one : subscription.wants.members) list.push_back(one.to_string());
   return list;
 }
 
-void set_attempts(const GivenField& value, Subscription& subscription) {
+void set_attempts(const InputJson& value, Subscription& subscription) {
   subscription.attempts.reset();
   if (value.is_null() || value == "") return;
   std::size_t count = 0;
   const std::string text = value.is_string() ? value.get<std::string>() : value.dump();
-  if (const std::string problem = read_count(text, {1, kMostAttempts}, count); !problem.empty())
+  if (const std::string problem = read_count(text, {1, kMaxSubscriptionAttempts}, count); !problem.empty())
     throw ConfigError(problem);
   subscription.attempts = static_cast<std::int32_t>(count);
 }
 
 /// Returns `first` or `second` for the two words of `choices`, or nullopt if no word is given.
 template <class Enum>
-std::optional<Enum> field_choice(const GivenField& value, const std::string& choices, Enum first, Enum second) {
+std::optional<Enum> field_choice(const InputJson& value, const std::string& choices, Enum first, Enum second) {
   const std::string text = field_text(value);
   if (text.empty()) return std::nullopt;
   const std::string_view word = detail::find_choice(text, choices);
-  if (word.empty()) throw ConfigError("must be " + in_words(choices) + ", not '" + text + "'");
+  if (word.empty()) throw ConfigError("must be " + choices_as_phrase(choices) + ", not '" + text + "'");
   return choices.starts_with(word) ? first : second;
 }
 
 struct SubscriptionField {
   const char* key;
-  void (*set)(const GivenField& value, Subscription& subscription);
-  ShownField (*get)(const Subscription& subscription);  ///< The getter is nullptr for a field that is not stored.
+  void (*set)(const InputJson& value, Subscription& subscription);
+  OutputJson (*get)(const Subscription& subscription);  ///< The getter is nullptr for a field that is not stored.
 };
 
 template <auto kList>
 constexpr SubscriptionField glob_field(const char* key) {
-  return {key, [](const GivenField& value, Subscription& one) { one.wants.*kList = field_list(value); },
-          [](const Subscription& one) { return ShownField(one.wants.*kList); }};
+  return {key, [](const InputJson& value, Subscription& one) { one.wants.*kList = field_list(value); },
+          [](const Subscription& one) { return OutputJson(one.wants.*kList); }};
 }
 
 /// Makes the field for a key of DeliveryPolicy, which knows how to read and write it.
 constexpr SubscriptionField policy_field(const char* key) { return {key, nullptr, nullptr}; }
 
-void set_field(const SubscriptionField& field, const GivenField& value, Subscription& subscription) {
+void set_field(const SubscriptionField& field, const InputJson& value, Subscription& subscription) {
   if (field.set != nullptr) return field.set(value, subscription);
   DeliveryPolicy policy = policy_of(subscription);
   policy.set(field.key, field_text(value));
   set_policy(subscription, policy);
 }
 
-void set_max_age(const GivenField& value, Subscription& subscription) {
+void set_max_age(const InputJson& value, Subscription& subscription) {
   subscription.max_age = parse_policy_duration(field_text(value));
 }
 
 /// The fields are set in this order, so `to` comes before its options.
 constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
-    {"name", [](const GivenField& value, Subscription& one) { one.name = field_text(value); },
-     [](const Subscription& one) { return ShownField(one.name); }},
-    {"to", set_destination, [](const Subscription& one) { return ShownField(shown_destination(one)); }},
-    {"from", [](const GivenField& /*value*/, Subscription& /*one*/) {}, nullptr},
+    {"name", [](const InputJson& value, Subscription& one) { one.name = field_text(value); },
+     [](const Subscription& one) { return OutputJson(one.name); }},
+    {"to", set_destination, [](const Subscription& one) { return OutputJson(redacted_destination(one)); }},
+    {"from", [](const InputJson& /*value*/, Subscription& /*one*/) {}, nullptr},
     glob_field<&SubscriptionFilter::channels>("channel"),
     glob_field<&SubscriptionFilter::topics>("topic"),
     glob_field<&SubscriptionFilter::event_types>("type"),
     glob_field<&SubscriptionFilter::aggregate_types>("aggregate_type"),
     {"where", set_member_matches, member_matches_of},
-    {"fields", set_chosen_members, [](const Subscription& one) { return text_or_null(url_option(one.to, "fields")); }},
+    {"fields", set_payload_fields, [](const Subscription& one) { return text_or_null(url_option(one.to, "fields")); }},
     {"template", set_template, [](const Subscription& one) { return text_or_null(url_option(one.to, "template")); }},
-    {kHeaderKey, set_headers, hidden_headers},
+    {kHeaderKey, set_headers, redacted_headers},
     {kBearerTokenKey, set_bearer_token,
      [](const Subscription& one) { return text_or_null(url_option(one.to, kBearerTokenKey).empty() ? "" : "***"); }},
     policy_field("retry"),
@@ -208,20 +209,20 @@ constexpr auto kSubscriptionFields = std::to_array<SubscriptionField>({
     policy_field("breaker"),
     policy_field("deadline"),
     {"attempts", set_attempts,
-     [](const Subscription& one) { return one.attempts ? ShownField(*one.attempts) : ShownField(); }},
+     [](const Subscription& one) { return one.attempts ? OutputJson(*one.attempts) : OutputJson(); }},
     {"order",
-     [](const GivenField& value, Subscription& one) {
+     [](const InputJson& value, Subscription& one) {
        one.order = field_choice(value, "none|aggregate", Ordering::none, Ordering::aggregate);
      },
      [](const Subscription& one) {
-       return one.order ? ShownField(*one.order == Ordering::aggregate ? "aggregate" : "none") : ShownField();
+       return one.order ? OutputJson(*one.order == Ordering::aggregate ? "aggregate" : "none") : OutputJson();
      }},
     {"dead_head",
-     [](const GivenField& value, Subscription& one) {
+     [](const InputJson& value, Subscription& one) {
        one.dead_head = field_choice(value, "block|skip", DeadHead::block, DeadHead::skip);
      },
      [](const Subscription& one) {
-       return one.dead_head ? ShownField(*one.dead_head == DeadHead::skip ? "skip" : "block") : ShownField();
+       return one.dead_head ? OutputJson(*one.dead_head == DeadHead::skip ? "skip" : "block") : OutputJson();
      }},
     policy_field("on_dead"),
     {"max_age", set_max_age,
@@ -248,7 +249,7 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
     try {
       if (const auto given = fields.find(field.key); given != fields.end()) set_field(field, *given, subscription);
     } catch (const ConfigError& error) {
-      std::rethrow_exception(detail::prefixed(std::string{field.key} + ": ", error));
+      std::rethrow_exception(detail::with_message_prefix(std::string{field.key} + ": ", error));
     }
   }
 }
@@ -272,10 +273,10 @@ SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestam
   throw ConfigError("from: must be now, start, a time such as 2026-11-30T17:38:00Z, or 2h for two hours ago");
 }
 
-std::string shown_destination(const Subscription& subscription) {
+std::string redacted_destination(const Subscription& subscription) {
   try {
     Url url = Url::parse(subscription.to);
-    for (const auto& options : {kShapeOptions, kHeaderOptions})
+    for (const auto& options : {kPayloadFormatOptions, kHeaderOptions})
       for (const char* option : options) std::erase_if(url.query, [&](const auto& one) { return one.first == option; });
     return url.redacted();
   } catch (const ConfigError&) {
@@ -284,7 +285,7 @@ std::string shown_destination(const Subscription& subscription) {
 }
 
 nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template) {
-  ShownField fields;
+  OutputJson fields;
   for (const SubscriptionField& field : kSubscriptionFields) {
     if (field.set == nullptr) fields[field.key] = text_or_null(policy_of(subscription).get(field.key));
     if (field.get != nullptr) fields[field.key] = field.get(subscription);

@@ -25,9 +25,9 @@ void apply_subscription_fields(const nlohmann::json& fields, Subscription& subsc
 [[nodiscard]] SubscriptionStart read_subscription_start(const nlohmann::json& fields, Timestamp now);
 
 /// Returns `to` without its secrets, its fields, its template and its headers.
-[[nodiscard]] std::string shown_destination(const Subscription& subscription);
+[[nodiscard]] std::string redacted_destination(const Subscription& subscription);
 
-/// Returns all but `from`; what is not set is null or []. `to` is shown_destination(). A template may hold the
+/// Returns all but `from`; what is not set is null or []. `to` is redacted_destination(). A template may hold the
 /// receiver's key, so it is `***` unless asked for. The values of headers and the token always are.
 [[nodiscard]] nlohmann::ordered_json subscription_fields(const Subscription& subscription, bool with_template);
 

@@ -12,7 +12,7 @@ namespace waybill::cli {
 namespace {
 
 /// The lower the rank, the sooner the subscription needs attention.
-std::ptrdiff_t trouble_rank(const SubscriptionStats& one) {
+std::ptrdiff_t urgency_rank(const SubscriptionStats& one) {
   const bool is_paused = one.subscription.paused.has_value();
   const std::array troubles{!is_paused && (one.down_since || one.outage || one.endpoints_paused > 0),
                             !is_paused && one.failing_since, one.dead > 0, is_paused, one.retrying > 0};
@@ -27,7 +27,7 @@ bool matches_search(const Subscription& one, const std::string& folded) {
     if (std::any_of(globs->begin(), globs->end(), has_it)) return true;
   const auto is_in_member = [&](const MemberMatch& member) { return has_it(member.to_string()); };
   return has_it(one.name) || std::any_of(wants.members.begin(), wants.members.end(), is_in_member) ||
-         has_it(shown_destination(one));
+         has_it(redacted_destination(one));
 }
 
 }  // namespace
@@ -36,7 +36,7 @@ std::size_t filter_sort_and_paginate(std::vector<SubscriptionStats>& all, const 
   const std::string folded = detail::folded(listing.search);
   std::vector<std::pair<std::ptrdiff_t, std::size_t>> found;
   for (std::size_t at = 0; at < all.size(); ++at)
-    if (folded.empty() || matches_search(all[at].subscription, folded)) found.emplace_back(trouble_rank(all[at]), at);
+    if (folded.empty() || matches_search(all[at].subscription, folded)) found.emplace_back(urgency_rank(all[at]), at);
   std::sort(found.begin(), found.end());
   std::vector<SubscriptionStats> page;
   for (std::size_t at = listing.offset; at < found.size() && (listing.limit == 0 || page.size() < listing.limit); ++at)

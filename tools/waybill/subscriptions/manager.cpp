@@ -19,7 +19,7 @@
 namespace waybill::cli {
 namespace {
 
-std::string fresh_secret() {
+std::string generate_secret() {
   return new_webhook_secret([] {
     std::uint32_t random = 0;
     if (::getentropy(&random, sizeof random) != 0)
@@ -34,7 +34,7 @@ void require_address_valid_for_store(const TransportRegistry& transports, const 
                           [&](const Event& event) { transports.check_address(to, event); });
 }
 
-Url place_of_destination(const std::string& to) {
+Url destination_base_url(const std::string& to) {
   const Url url = Url::parse(to);
   Url place;
   place.scheme = url.scheme;
@@ -58,97 +58,97 @@ Subscription subscription_named(IEventRepository& store, const std::string& name
   try {
     return require_subscription(store, name);
   } catch (const ConfigError& error) {
-    throw SubscriptionRefusal(SubscriptionRefusal::Why::unknown, error.what());
+    throw SubscriptionRefusal(SubscriptionRefusal::Reason::unknown, error.what());
   }
 }
 
-void require_kept_in_store(const Subscription& subscription) {
+void require_not_from_config_file(const Subscription& subscription) {
   if (subscription.configured)
-    throw SubscriptionRefusal(SubscriptionRefusal::Why::configured,
+    throw SubscriptionRefusal(SubscriptionRefusal::Reason::configured,
                               subscription.name +
                                   " is defined in the configuration of its relays, and only they know " +
                                   "its destination; from here it can be paused, replayed and removed");
 }
 
-std::string glob_for_destination(const std::string& to) { return place_of_destination(to).redacted(); }
+std::string glob_for_destination(const std::string& to) { return destination_base_url(to).redacted(); }
 
 void SubscriptionManager::require_allowed_destination(const std::string& to) const {
   check_confined(transports_, to, allowed_);
   if (allowed_ != nullptr) return;
   // No relay would ever deliver to a destination that not even its own glob allows.
   try {
-    const AllowedDestinations own{{place_of_destination(to).to_string()}};
+    const AllowedDestinations own{{destination_base_url(to).to_string()}};
     check_confined(transports_, to, &own);
   } catch (const ConfigError& error) {
-    std::rethrow_exception(detail::prefixed("to: no --allow-destination could allow it: ", error));
+    std::rethrow_exception(detail::with_message_prefix("to: no --allow-destination could allow it: ", error));
   }
 }
 
-SubscriptionManager::Saved SubscriptionManager::add(const nlohmann::json& fields, const Secret& secret) {
-  Saved saved{read_subscription(fields)};
+SubscriptionManager::SaveResult SubscriptionManager::add(const nlohmann::json& fields, const Secret& secret) {
+  SaveResult saved{read_subscription(fields)};
   Subscription& subscription = saved.subscription;
   require_allowed_destination(subscription.to);
   require_address_valid_for_store(transports_, store_, subscription.to);
-  if (!secret && subscription.is_webhook()) saved.secret = fresh_secret();
+  if (!secret && subscription.is_webhook()) saved.secret = generate_secret();
   set_webhook_secret(subscription, secret.value_or(saved.secret));
   if (!Subscriptions{store_}.add(subscription, read_subscription_start(fields, store_.now())))
-    throw SubscriptionRefusal(SubscriptionRefusal::Why::taken,
+    throw SubscriptionRefusal(SubscriptionRefusal::Reason::name_taken,
                               "there is a subscription '" + subscription.name + "' already; change or remove it");
   return saved;
 }
 
-SubscriptionManager::Saved SubscriptionManager::edit(const std::string& name,
-                                                     const std::function<void(Subscription&)>& work) {
-  Saved saved;
+SubscriptionManager::SaveResult SubscriptionManager::edit(const std::string& name,
+                                                          const std::function<void(Subscription&)>& work) {
+  SaveResult saved;
   const bool found = Subscriptions{store_}.change(name, [&](Subscription& subscription) {
     const Subscription before = subscription;
     work(subscription);
     saved = {subscription, subscription != before};
   });
-  return found ? saved : Saved{subscription_named(store_, name), false};
+  return found ? saved : SaveResult{subscription_named(store_, name), false};
 }
 
-SubscriptionManager::Saved SubscriptionManager::change(const std::string& name, const nlohmann::json& fields,
-                                                       const Secret& secret) {
+SubscriptionManager::SaveResult SubscriptionManager::change(const std::string& name, const nlohmann::json& fields,
+                                                            const Secret& secret) {
   if (fields.contains("name") && fields["name"] != name) throw ConfigError("name: can't be changed");
   if (fields.contains("from")) throw ConfigError("from: is for a new subscription; replay sends past events");
   std::string made;
-  Saved saved = edit(name, [&](Subscription& subscription) {
-    require_kept_in_store(subscription);
+  SaveResult saved = edit(name, [&](Subscription& subscription) {
+    require_not_from_config_file(subscription);
     const bool was_webhook = subscription.is_webhook();
     apply_subscription_fields(fields, subscription);
     require_valid(subscription);
     require_allowed_destination(subscription.to);
     if (fields.contains("to")) require_address_valid_for_store(transports_, store_, subscription.to);
-    made = !secret && !was_webhook && subscription.is_webhook() ? fresh_secret() : "";
+    made = !secret && !was_webhook && subscription.is_webhook() ? generate_secret() : "";
     if (secret || was_webhook != subscription.is_webhook()) set_webhook_secret(subscription, secret.value_or(made));
   });
   saved.secret = made;
   return saved;
 }
 
-SubscriptionManager::Saved SubscriptionManager::rotate(const std::string& name, Duration overlap,
-                                                       const Secret& secret) {
-  const std::string next = secret ? *secret : fresh_secret();
+SubscriptionManager::SaveResult SubscriptionManager::rotate(const std::string& name, Duration overlap,
+                                                            const Secret& secret) {
+  const std::string next = secret ? *secret : generate_secret();
   const Timestamp now = store_.now();
-  Saved saved = edit(name, [&](Subscription& subscription) {
-    require_kept_in_store(subscription);
+  SaveResult saved = edit(name, [&](Subscription& subscription) {
+    require_not_from_config_file(subscription);
     rotate_webhook_secret(subscription, next, overlap, now);
   });
   if (!secret) saved.secret = next;
   return saved;
 }
 
-SubscriptionManager::Saved SubscriptionManager::apply(const std::string& name, const DestinationCommand& command) {
-  Saved saved{subscription_named(store_, name)};
+SubscriptionManager::SaveResult SubscriptionManager::apply(const std::string& name, const DestinationCommand& command) {
+  SaveResult saved{subscription_named(store_, name)};
   const CommandedDestination result = command_subscription(store_, name, command);
   saved.subscription.paused = result.paused;
   saved.changed = result.changed;
   return saved;
 }
 
-SubscriptionManager::Saved SubscriptionManager::remove(const std::string& name) {
-  Saved saved{subscription_named(store_, name)};
+SubscriptionManager::SaveResult SubscriptionManager::remove(const std::string& name) {
+  SaveResult saved{subscription_named(store_, name)};
   saved.changed = Subscriptions{store_}.remove(name);
   return saved;
 }

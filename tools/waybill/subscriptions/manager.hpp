@@ -19,12 +19,12 @@ namespace waybill::cli {
 /// SubscriptionRefusal is thrown for a valid request that does not fit the store's subscriptions.
 class SubscriptionRefusal : public std::runtime_error {
  public:
-  enum class Why { unknown, taken, configured };
-  SubscriptionRefusal(Why why, const std::string& what) : std::runtime_error(what), why_(why) {}
-  [[nodiscard]] Why why() const noexcept { return why_; }
+  enum class Reason { unknown, name_taken, configured };
+  SubscriptionRefusal(Reason why, const std::string& what) : std::runtime_error(what), reason_(why) {}
+  [[nodiscard]] Reason why() const noexcept { return reason_; }
 
  private:
-  Why why_;
+  Reason reason_;
 };
 
 /// Throws SubscriptionRefusal, which names the nearest one.
@@ -38,7 +38,7 @@ class SubscriptionManager {
  public:
   /// If it is unset, a secret is made where one is needed. An empty one means that nothing is signed.
   using Secret = std::optional<std::string>;
-  struct Saved {
+  struct SaveResult {
     Subscription subscription{};
     bool changed{true};
     std::string secret{};  ///< The secret is set if one was made, and is never shown again.
@@ -49,17 +49,17 @@ class SubscriptionManager {
       : store_(store), transports_(transports), allowed_(allowed) {}
 
   /// See fields.hpp for the fields.
-  Saved add(const nlohmann::json& fields, const Secret& secret);
-  Saved change(const std::string& name, const nlohmann::json& fields, const Secret& secret);
+  SaveResult add(const nlohmann::json& fields, const Secret& secret);
+  SaveResult change(const std::string& name, const nlohmann::json& fields, const Secret& secret);
   /// Refuses while the last rotation's overlap lasts, unless `overlap` is 0.
-  Saved rotate(const std::string& name, Duration overlap, const Secret& secret);
+  SaveResult rotate(const std::string& name, Duration overlap, const Secret& secret);
   /// Pauses or resumes it.
-  Saved apply(const std::string& name, const DestinationCommand& command);
-  Saved remove(const std::string& name);
+  SaveResult apply(const std::string& name, const DestinationCommand& command);
+  SaveResult remove(const std::string& name);
 
  private:
   void require_allowed_destination(const std::string& to) const;
-  Saved edit(const std::string& name, const std::function<void(Subscription&)>& work);
+  SaveResult edit(const std::string& name, const std::function<void(Subscription&)>& work);
 
   IEventRepository& store_;
   const TransportRegistry& transports_;
@@ -67,6 +67,6 @@ class SubscriptionManager {
 };
 
 /// Throws SubscriptionRefusal for one that stands in the configuration of relays.
-void require_kept_in_store(const Subscription& subscription);
+void require_not_from_config_file(const Subscription& subscription);
 
 }  // namespace waybill::cli

@@ -17,16 +17,16 @@
 namespace waybill::cli {
 namespace {
 
-using Reported = nlohmann::ordered_json;
+using ReportJson = nlohmann::ordered_json;
 
-Reported reported_text(const std::string& text) { return text.empty() ? Reported() : Reported(text); }
+ReportJson json_string_or_null(const std::string& text) { return text.empty() ? ReportJson() : ReportJson(text); }
 
-Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
+ReportJson subscription_stats_json(const SubscriptionStats& one, Timestamp now) {
   return {{"created", format_time(one.created)},
           {"waiting", one.waiting},
           {"retrying", one.retrying},
           {"dead", one.dead},
-          {"oldest_age_s", one.oldest ? Reported(age_of(*one.oldest, now) / std::chrono::seconds{1}) : Reported()},
+          {"oldest_age_s", one.oldest ? ReportJson(age_of(*one.oldest, now) / std::chrono::seconds{1}) : ReportJson()},
           {"delivered", one.delivered},
           {"cancelled", one.cancelled},
           {"expired", one.expired},
@@ -34,13 +34,13 @@ Reported reported_figures(const SubscriptionStats& one, Timestamp now) {
           {"last_delivery", time_or_null(one.last_delivery)},
           {"down_since", time_or_null(one.down_since)},
           {"failing_since", time_or_null(one.failing_since)},
-          {"failing_endpoint", reported_text(one.failing_since ? one.failing_endpoint : "")},
+          {"failing_endpoint", json_string_or_null(one.failing_since ? one.failing_endpoint : "")},
           {"endpoints_paused", one.endpoints_paused},
           {"limits", limits_json(one.limits)},
-          {"success_percent", one.success_percent ? Reported(*one.success_percent) : Reported()},
-          {"last_error", reported_text(one.last_error)},
+          {"success_percent", one.success_percent ? ReportJson(*one.success_percent) : ReportJson()},
+          {"last_error", json_string_or_null(one.last_error)},
           {"last_error_time", time_or_null(one.last_error_time)},
-          {"served_by", reported_text(one.served_by)}};
+          {"served_by", json_string_or_null(one.served_by)}};
 }
 
 std::vector<DestinationHealth> health_of(const std::vector<SubscriptionStats>& all, IEventRepository& store) {
@@ -48,16 +48,16 @@ std::vector<DestinationHealth> health_of(const std::vector<SubscriptionStats>& a
 }
 
 /// Joins a list with commas, and returns an empty text for null.
-std::string field_as_plain_text(const Reported& value) {
+std::string field_as_plain_text(const ReportJson& value) {
   if (value.is_null()) return {};
   if (value.is_primitive()) return value.is_string() ? value.get<std::string>() : value.dump();
   std::string text;
-  for (const Reported& one : value) text += (text.empty() ? "" : ",") + one.get<std::string>();
+  for (const ReportJson& one : value) text += (text.empty() ? "" : ",") + one.get<std::string>();
   return text;
 }
 
 std::string filter_text(const Subscription& subscription) {
-  const Reported fields = subscription_fields(subscription, false);
+  const ReportJson fields = subscription_fields(subscription, false);
   std::string text;
   for (const char* key : {"channel", "topic", "type", "aggregate_type", "where"})
     if (!fields[key].empty())
@@ -73,7 +73,7 @@ std::map<std::string, std::vector<Explanation>> reasons_by_subscription(const st
 }
 
 /// Returns why the destination is down, or an empty text if it is up or the delivery does not wait for it.
-std::string why_down(const std::vector<Explanation>& reasons) {
+std::string destination_down_reason(const std::vector<Explanation>& reasons) {
   for (const Explanation& one : reasons) {
     if (!one.destination || (one.kind != Problem::Kind::down && one.kind != Problem::Kind::paused)) continue;
     const DestinationHealth& to = *one.destination;
@@ -90,18 +90,19 @@ std::string delivery_status_text(const Delivery& delivery, const std::vector<Exp
     return delivery.last_try ? "at " + format_short(*delivery.last_try) : "";
   if (delivery.state == Delivery::State::cancelled) return "given up" + why;
   if (delivery.state == Delivery::State::expired) return "it waited longer than the subscription's max_age" + why;
-  return details_of(reasons) + (delivery.last_try ? "; last tried at " + format_short(*delivery.last_try) : "") + why;
+  return joined_details(reasons) + (delivery.last_try ? "; last tried at " + format_short(*delivery.last_try) : "") +
+         why;
 }
 
-Reported reported_history(const std::vector<DeliveryAttempt>& history) {
-  Reported list = Reported::array();
+ReportJson attempt_history_json(const std::vector<DeliveryAttempt>& history) {
+  ReportJson list = ReportJson::array();
   for (const DeliveryAttempt& attempt : history) {
     const std::optional<int> status = attempt.http_status();
     list.push_back({{"time", format_time(attempt.time)},
                     {"outcome", to_string(attempt.result)},
-                    {"status", status ? Reported(*status) : Reported()},
+                    {"status", status ? ReportJson(*status) : ReportJson()},
                     {"took_ms", attempt.took / std::chrono::milliseconds{1}},
-                    {"answer", reported_text(attempt.answer)}});
+                    {"answer", json_string_or_null(attempt.answer)}});
   }
   return list;
 }
@@ -129,24 +130,24 @@ std::optional<std::size_t> expire_deliveries(IEventRepository& store) {
 
 nlohmann::ordered_json subscription_json(const Subscription& subscription, const SubscriptionStats* figures,
                                          Timestamp now, bool with_template) {
-  Reported object = subscription_fields(subscription, with_template);
+  ReportJson object = subscription_fields(subscription, with_template);
   object["configured"] = subscription.configured;
   object["signed"] = !subscription.secret.empty();
   const bool overlaps = !subscription.old_secret.empty() && subscription.old_secret_until > now;
-  object["old_secret_until"] = overlaps ? time_or_null(subscription.old_secret_until) : Reported();
+  object["old_secret_until"] = overlaps ? time_or_null(subscription.old_secret_until) : ReportJson();
   const SubscriptionStats known{.subscription = subscription,
                                 .outage = figures != nullptr ? figures->outage : std::nullopt};
   object["paused"] = pause_json(destination_of(known).paused);
-  object["figures"] = figures != nullptr ? reported_figures(*figures, now) : Reported();
+  object["figures"] = figures != nullptr ? subscription_stats_json(*figures, now) : ReportJson();
   return object;
 }
 
 nlohmann::ordered_json subscription_counts_json(const StoreCounts& counts, const StoreHealth& health) {
-  Reported list = Reported::array();
+  ReportJson list = ReportJson::array();
   for (const DestinationHealth& one : health.subscriptions)
     list.push_back({{"name", one.name},
                     {"paused", pause_json(one.paused)},
-                    {"figures", reported_figures(counts.subscriptions[list.size()], counts.time)},
+                    {"figures", subscription_stats_json(counts.subscriptions[list.size()], counts.time)},
                     {"status", to_string(one.status)}});
   return list;
 }
@@ -156,19 +157,19 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>
   auto reasons_of = reasons_by_subscription(reasons);
   std::map<std::string, std::vector<DeliveryAttempt>> history_of;
   for (const DeliveryAttempt& attempt : known.history) history_of[attempt.subscription].push_back(attempt);
-  Reported list = Reported::array();
+  ReportJson list = ReportJson::array();
   for (const Delivery& one : known.deliveries)
     list.push_back({{"subscription", one.subscription},
                     {"state", to_string(one.state)},
                     {"attempts", one.attempts},
                     {"last_try", time_or_null(one.last_try)},
                     {"next_try", time_or_null(one.next_try)},
-                    {"reason", reported_text(one.reason)},
+                    {"reason", json_string_or_null(one.reason)},
                     {"paused", one.paused},
-                    {"down", reported_text(why_down(reasons_of[one.subscription]))},
-                    {"history", reported_history(history_of[one.subscription])}});
+                    {"down", json_string_or_null(destination_down_reason(reasons_of[one.subscription]))},
+                    {"history", attempt_history_json(history_of[one.subscription])}});
   event_json.back() = ',';
-  event_json += R"("deliveries":)" + list.dump(-1, ' ', false, Reported::error_handler_t::replace) + '}';
+  event_json += R"("deliveries":)" + list.dump(-1, ' ', false, ReportJson::error_handler_t::replace) + '}';
 }
 
 void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventRepository& store) {
@@ -187,16 +188,16 @@ void print_subscriptions(const std::vector<SubscriptionStats>& all, IEventReposi
     if (health[at].status == DestinationHealth::Status::no_relay) status = status_text(health[at]);
     table.add({subscription.name, status, std::to_string(health[at].backlog), std::to_string(one.dead),
                std::to_string(one.delivered), filter_text(subscription),
-               shown_destination(subscription) + (subscription.configured ? " (configured)" : "")});
+               redacted_destination(subscription) + (subscription.configured ? " (configured)" : "")});
   }
   table.print();
 }
 
 void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepository& store) {
-  Reported object = subscription_json(one.subscription, nullptr, now, true);
+  ReportJson object = subscription_json(one.subscription, nullptr, now, true);
   object.erase("paused");
   object["state"] = status_text(health_of({one}, store).front());
-  object.update(reported_figures(one, now));
+  object.update(subscription_stats_json(one, now));
   for (const auto& [key, value] : object.items()) {
     std::string line = key;
     line.resize(18, ' ');

@@ -13,11 +13,11 @@
 namespace waybill::cli {
 namespace {
 
-constexpr Duration kSampleDeadline = std::chrono::seconds{15};
-constexpr Duration kLongestSample = std::chrono::seconds{30};
+constexpr Duration kDefaultTestTimeout = std::chrono::seconds{15};
+constexpr Duration kMaxTestTimeout = std::chrono::seconds{30};
 
 /// Returns a text that the first glob matches.
-std::string sample_text(const std::vector<std::string>& globs, const char* otherwise) {
+std::string text_matching_first_glob(const std::vector<std::string>& globs, const char* otherwise) {
   if (globs.empty()) return otherwise;
   std::string text;
   for (const char c : globs.front()) text += c == '*' ? "test" : std::string(1, c == '?' ? 'x' : c);
@@ -26,15 +26,15 @@ std::string sample_text(const std::vector<std::string>& globs, const char* other
 
 /// Makes an event with a topic and a channel that the subscription wants, since they may be part of its address. The
 /// type is never a real one, so that no receiver takes the sample for a real order.
-Event sample_event(const Subscription& subscription, const std::string& payload, Timestamp now) {
+Event make_test_event(const Subscription& subscription, const std::string& payload, Timestamp now) {
   if (!nlohmann::json::accept(payload)) throw ConfigError("payload: is no JSON");
   Event event;
   event.event_no = "TEST-" + std::to_string(now.time_since_epoch().count());
   event.aggregate_type = "TEST";
   event.aggregate_id = event.event_no;
   event.event_type = "WAYBILL_TEST";
-  event.publish_channel = sample_text(subscription.wants.channels, "MQ");
-  event.topic = sample_text(subscription.wants.topics, "test");
+  event.publish_channel = text_matching_first_glob(subscription.wants.channels, "MQ");
+  event.topic = text_matching_first_glob(subscription.wants.topics, "test");
   event.routing_key = "test";
   event.event_payload = payload;
   event.create_time = event.update_time = now;
@@ -58,19 +58,19 @@ const char* sample_outcome_name(Outcome::Kind kind) {
 
 }  // namespace
 
-SampleResult send_sample(const Subscription& subscription, const std::string& payload,
-                         const TransportRegistry& transports, const AllowedDestinations& allowed) {
-  require_kept_in_store(subscription);
+TestDeliveryResult send_test_event(const Subscription& subscription, const std::string& payload,
+                                   const TransportRegistry& transports, const AllowedDestinations& allowed) {
+  require_not_from_config_file(subscription);
   const Timestamp now = SystemClock{}.now();
-  const Event event = sample_event(subscription, payload, now);
-  SampleResult result{event.event_no};
-  std::mutex told;
+  const Event event = make_test_event(subscription, payload, now);
+  TestDeliveryResult result{event.event_no};
+  std::mutex transcript_mutex;
   OpenContext context;
   context.debug = [&](std::string_view line) {
-    const std::lock_guard lock(told);
-    result.exchange.emplace_back(line);
+    const std::lock_guard lock(transcript_mutex);
+    result.http_transcript.emplace_back(line);
   };
-  const Duration budget = std::min(subscription.deadline.value_or(kSampleDeadline), kLongestSample);
+  const Duration budget = std::min(subscription.deadline.value_or(kDefaultTestTimeout), kMaxTestTimeout);
   const auto begun = std::chrono::steady_clock::now();
   try {
     result.outcome =
@@ -82,7 +82,7 @@ SampleResult send_sample(const Subscription& subscription, const std::string& pa
   return result;
 }
 
-std::string sample_verdict(const SampleResult& result) {
+std::string test_delivery_summary(const TestDeliveryResult& result) {
   const std::string verdict = sample_outcome_name(result.outcome.kind) + (" after " + format_duration(result.took));
   switch (result.outcome.kind) {
     case Outcome::Kind::delivered:
@@ -98,12 +98,12 @@ std::string sample_verdict(const SampleResult& result) {
   return verdict + ", events would wait: " + result.outcome.reason;
 }
 
-nlohmann::ordered_json sample_json(const SampleResult& result) {
+nlohmann::ordered_json test_delivery_json(const TestDeliveryResult& result) {
   return {{"event_no", result.event_no},
           {"outcome", sample_outcome_name(result.outcome.kind)},
           {"reason", result.outcome.kind == Outcome::Kind::delivered ? "" : result.outcome.reason},
           {"took_ms", std::chrono::duration_cast<std::chrono::milliseconds>(result.took).count()},
-          {"exchange", result.exchange}};
+          {"exchange", result.http_transcript}};
 }
 
 }  // namespace waybill::cli

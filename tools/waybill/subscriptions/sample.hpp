@@ -11,22 +11,23 @@
 
 namespace waybill::cli {
 
-inline constexpr const char* kSamplePayload = R"({"test":true})";
+inline constexpr const char* kTestEventPayload = R"({"test":true})";
 
-struct SampleResult {
+struct TestDeliveryResult {
   std::string event_no{};
   Outcome outcome{};
   Duration took{0};
-  std::vector<std::string> exchange{};  ///< HTTP: the request and its answer, without secrets
+  std::vector<std::string> http_transcript{};  ///< HTTP: the request and its answer, without secrets
 };
 
 /// Waits up to the subscription's deadline, 30 s at most. Throws ConfigError for a destination that is not allowed and
-/// a payload that is no JSON, and as require_kept_in_store().
-[[nodiscard]] SampleResult send_sample(const Subscription& subscription, const std::string& payload,
-                                       const TransportRegistry& transports, const AllowedDestinations& allowed);
+/// a payload that is no JSON, and as require_not_from_config_file().
+[[nodiscard]] TestDeliveryResult send_test_event(const Subscription& subscription, const std::string& payload,
+                                                 const TransportRegistry& transports,
+                                                 const AllowedDestinations& allowed);
 
 /// Says in words what a relay would do after such an answer.
-[[nodiscard]] std::string sample_verdict(const SampleResult& result);
-[[nodiscard]] nlohmann::ordered_json sample_json(const SampleResult& result);
+[[nodiscard]] std::string test_delivery_summary(const TestDeliveryResult& result);
+[[nodiscard]] nlohmann::ordered_json test_delivery_json(const TestDeliveryResult& result);
 
 }  // namespace waybill::cli

@@ -20,7 +20,7 @@ std::string footer() {
   std::string text =
       "Measures on a fresh file, database or schema beside the store, never on the store. Performance goals are "
       "printed;\nmissing a goal does not fail the command.\nMeasures:\n";
-  for (const bench::MeasureInfo& measure : bench::measures()) {
+  for (const bench::BenchmarkInfo& measure : bench::measures()) {
     std::string name{measure.name};
     name.resize(std::max<std::size_t>(name.size(), 19), ' ');
     text += "  " + name + "  " + std::string{measure.help} + "\n";
@@ -34,8 +34,9 @@ std::string footer() {
 
 int run(bench::BenchOptions options, const Session& session) {
   options.store = session.store_url().to_string();
-  const bool counts_bytes = std::find(options.only.begin(), options.only.end(), "wire") != options.only.end();
-  if (!options.brokers.empty() && !counts_bytes) options.only.emplace_back("brokers");
+  const bool counts_bytes = std::find(options.selected_benchmarks.begin(), options.selected_benchmarks.end(), "wire") !=
+                            options.selected_benchmarks.end();
+  if (!options.brokers.empty() && !counts_bytes) options.selected_benchmarks.emplace_back("brokers");
   options.json = session.common.json;
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet) options.progress = &std::cerr;
   const int status = bench::run(options, std::cout);
@@ -51,7 +52,8 @@ Action define_bench(CLI::App& app, Session& session) {
     std::size_t rounds{0};
   };
   const auto arguments = std::make_shared<Arguments>();
-  add_list(app, "--only", arguments->bench.only, "run only these of the measures listed below: NAME[,NAME…]")
+  add_list(app, "--only", arguments->bench.selected_benchmarks,
+           "run only these of the measures listed below: NAME[,NAME…]")
       ->delimiter(',')
       ->type_name("NAMES");
   add_list(app, "--broker", arguments->bench.brokers,

@@ -56,14 +56,14 @@ CheckReport report_of(const CheckArguments& arguments, const Session& session) {
 
 Action define_check(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<CheckArguments>();
-  arguments->options.each_threshold([&]<class Value>(const char* name, Value& value, const char* help) {
+  arguments->options.for_each_threshold([&]<class Value>(const char* name, Value& value, const char* help) {
     if constexpr (std::is_same_v<Value, Duration>)
       add_duration(app, std::string{"--"} + name, value, help);
     else
       add_count(app, std::string{"--"} + name, value, help);
   });
 #ifdef WAYBILL_WITH_SERVE
-  refuse_shared_settings(*app.add_option("--at", arguments->relay,
+  ignore_global_settings(*app.add_option("--at", arguments->relay,
                                          "ask the relay whose --listen is this address, instead of opening a store")
                               ->type_name("ADDRESS"));
 #endif

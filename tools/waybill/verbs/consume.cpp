@@ -42,14 +42,14 @@ struct ConsumeArguments {
   bool reread{false};
   bool remove{false};
   bool shows_position{false};
-  bool adopts{false};
+  bool adopts_log{false};
   std::string seek{};
-  std::string forgotten{};
+  std::string source_to_forget{};
 
   [[nodiscard]] std::span<const std::string> urls() const { return {&source.url, source.url.empty() ? 0U : 1U}; }
   /// Returns the flags that work on a log's position instead of reading it.
-  [[nodiscard]] int position_flags() const {
-    return int{remove} + int{shows_position} + int{adopts} + int{!seek.empty()};
+  [[nodiscard]] int position_flag_count() const {
+    return int{remove} + int{shows_position} + int{adopts_log} + int{!seek.empty()};
   }
 };
 
@@ -61,10 +61,11 @@ void print_new_events(std::span<const Event> events) {
 }
 
 /// Returns the sources of one store. The URL of the command line wins over those of the file.
-std::vector<ChosenSource> sources_of(const ConsumeArguments& arguments, const Session& store) {
-  std::vector<ChosenSource> sources = chosen_sources(store, arguments.urls(), arguments.source, [&](const auto& one) {
-    if (!arguments.reread) (void)one.source();
-  });
+std::vector<ResolvedSource> sources_of(const ConsumeArguments& arguments, const Session& store) {
+  std::vector<ResolvedSource> sources =
+      resolve_sources(store, arguments.urls(), arguments.source, [&](const auto& one) {
+        if (!arguments.reread) (void)one.source();
+      });
   if (sources.empty())
     throw ConfigError("there is no source: give the URL of a broker or a database, or [[source]] sections in --config");
   return sources;
@@ -76,9 +77,9 @@ bool forget_log_position(IEventRepository& store, const std::string& source) {
   return true;
 }
 
-int remove_from_servers(const ConsumeArguments& arguments, const Session& session) {
+int remove_log_sources(const ConsumeArguments& arguments, const Session& session) {
   for (const Session& store : store_sessions(session))
-    for (const ChosenSource& source : sources_of(arguments, store)) {
+    for (const ResolvedSource& source : sources_of(arguments, store)) {
       if (!source.log) throw ConfigError("--remove is for the log of a database; " + source.name + " is a broker");
       std::vector<std::string> removed = source.log->remove();
       if (!store.common.store.empty()) {
@@ -92,7 +93,7 @@ int remove_from_servers(const ConsumeArguments& arguments, const Session& sessio
   return kDone;
 }
 
-int forget(const std::string& name, const Session& session) {
+int run_forget_source(const std::string& name, const Session& session) {
   const std::unique_ptr<IEventRepository> store = session.open(OpenMode::read_write);
   if (!forget_source(*store, name))
     throw ConfigError("the store remembers no source '" + redact_url(name) + "'; `waybill stats` has the names");
@@ -100,7 +101,7 @@ int forget(const std::string& name, const Session& session) {
   return kDone;
 }
 
-void print_position(const ChosenSource& source, const Session& store, IEventRepository& opened) {
+void print_position(const ResolvedSource& source, const Session& store, IEventRepository& opened) {
   auto facts = source.log->describe(read_source_place(opened, log_place_name(source.name)).checkpoint);
   facts.emplace(facts.begin(), "source", source.name);
   nlohmann::ordered_json object;
@@ -114,17 +115,17 @@ void print_position(const ChosenSource& source, const Session& store, IEventRepo
 }
 
 /// Shows the position of each log, after changing it if a flag asks for that.
-int work_on_positions(const ConsumeArguments& arguments, const Session& session) {
+int change_and_show_positions(const ConsumeArguments& arguments, const Session& session) {
   for (Session store : store_sessions(session)) {
     if (store.common.store.empty()) store.common.store = "memory:";
     const OpenMode mode = arguments.shows_position ? OpenMode::read_only : OpenMode::read_write;
-    const std::vector<ChosenSource> sources = sources_of(arguments, store);
-    for (const ChosenSource& source : sources) {
+    const std::vector<ResolvedSource> sources = sources_of(arguments, store);
+    for (const ResolvedSource& source : sources) {
       if (!source.log)
         throw ConfigError("only the log of a database has such a position; " + source.name + " is a broker");
       if (!arguments.seek.empty() && sources.size() > 1) throw ConfigError("--seek is for one source; give its URL");
       const SourceContext context{store.connector(mode), store.log()};
-      if (arguments.adopts) adopt_log(*source.log, context);
+      if (arguments.adopts_log) adopt_log(*source.log, context);
       // A number alone would be read as a time, and is a mistake here.
       const bool is_time =
           arguments.seek.find_first_not_of("0123456789") != std::string::npos && check_time(arguments.seek).empty();
@@ -145,7 +146,7 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
   const auto trace = [&](std::unique_ptr<IEventRepository> store) { return observer->trace_store(std::move(store)); };
   int status = kDone;
   for (const Session& store : store_sessions(session))
-    for (const ChosenSource& source : sources_of(arguments, store)) {
+    for (const ResolvedSource& source : sources_of(arguments, store)) {
       const RereadResult result =
           source.reread({store.connector(OpenMode::read_write), store.log(), trace}, [&] { return !stopped; });
       store.tell(store.common.log_prefix + "read " + counted(result.read, "message") + " of " + source.name +
@@ -156,24 +157,24 @@ int reread(const ConsumeArguments& arguments, const Session& session) {
 }
 
 int consume(ConsumeArguments& arguments, Session& session) {
-  if (!arguments.forgotten.empty()) return forget(arguments.forgotten, session);
+  if (!arguments.source_to_forget.empty()) return run_forget_source(arguments.source_to_forget, session);
   if (!arguments.source.inbox.empty()) arguments.source.on_new = print_new_events;
-  const bool reads = arguments.position_flags() == 0;
-  const bool needs_store = reads || arguments.adopts || !session.common.listed.empty();
+  const bool reads = arguments.position_flag_count() == 0;
+  const bool needs_store = reads || arguments.adopts_log || !session.common.listed.empty();
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
   if (needs_store && (!arguments.source.url.empty() || !session.common.sources.empty())) (void)session.store_url();
   std::erase_if(session.common.listed, [](const ListedStore& store) { return store.sources.empty(); });
   for (const Session& store : store_sessions(session))
-    for (const ChosenSource& source : sources_of(arguments, store)) {
-      warn_of_url(store.log(), source.options.url);
-      if (kWithLog && source.log && reads && is_memory_store(store.common.store))
+    for (const ResolvedSource& source : sources_of(arguments, store)) {
+      warn_about_risky_url(store.log(), source.options.url);
+      if (kWithChangeLog && source.log && reads && is_memory_store(store.common.store))
         throw ConfigError("nobody would deliver from memory:; run `waybill relay --from URL --store memory: --to …`");
     }
   if (arguments.reread && arguments.relay.check) throw ConfigError("--check and --reread can't be used together");
-  if (arguments.position_flags() + int{arguments.reread || arguments.relay.check} > 1)
+  if (arguments.position_flag_count() + int{arguments.reread || arguments.relay.check} > 1)
     throw ConfigError("--remove, --position, --adopt and --seek can't be used with each other, --check or --reread");
-  if (kWithLog && arguments.remove) return remove_from_servers(arguments, session);
-  if (kWithLog && !reads) return work_on_positions(arguments, session);
+  if (kWithChangeLog && arguments.remove) return remove_log_sources(arguments, session);
+  if (kWithChangeLog && !reads) return change_and_show_positions(arguments, session);
   if (arguments.reread) return reread(arguments, session);
   arguments.relay.service.maintenance.every = Duration{0};
   arguments.relay.sources = [&arguments](const Session& store) {
@@ -202,26 +203,26 @@ Action define_consume(CLI::App& app, Session& session) {
             "end after the batch that brings the number of new events to N; 0: never");
   app.add_flag("--reread", options->reread,
                "only parse this source's unreadable messages (see below) again, with the options that the URL has now");
-  refuse_shared_settings(*app.add_option("--forget", options->forgotten,
+  ignore_global_settings(*app.add_option("--forget", options->source_to_forget,
                                          "only delete the store's record of a source that you no longer read, to end "
                                          "the warnings about it; `stats` shows the names")
                               ->type_name("NAME"));
-  if constexpr (kWithLog) {
-    refuse_shared_settings(*app.add_flag(
+  if constexpr (kWithChangeLog) {
+    ignore_global_settings(*app.add_flag(
         "--remove", options->remove,
         "instead of reading a database's log, forget how far it was read, and drop PostgreSQL's replication slot"));
-    refuse_shared_settings(
+    ignore_global_settings(
         *app.add_flag("--position", options->shows_position, "only show how far the database's log has been read"));
-    refuse_shared_settings(*app.add_flag("--adopt", options->adopts,
+    ignore_global_settings(*app.add_flag("--adopt", options->adopts_log,
                                          "only permit this store to read a database's log that was last read into "
                                          "another store, or from another server"));
-    refuse_shared_settings(*app.add_option("--seek", options->seek,
+    ignore_global_settings(*app.add_option("--seek", options->seek,
                                            "only set where the log is read next: GTIDs, FILE:OFFSET, an LSN, a time, "
                                            "end (new commits only) or table (first read the table's unfinished rows)")
                                 ->type_name("PLACE"));
   }
-  refuse_shared_settings(*app.add_option("--listen", options->relay.listen, kListenHelp)->type_name("ADDRESS"));
-  refuse_shared_settings(*app.add_flag("--check", options->relay.check,
+  ignore_global_settings(*app.add_option("--listen", options->relay.listen, kListenHelp)->type_name("ADDRESS"));
+  ignore_global_settings(*app.add_flag("--check", options->relay.check,
                                        "connect to the store and validate the sources' URLs, then exit; contacts no "
                                        "broker, takes no message, and changes no data"));
   session.add_otlp_option(app);

@@ -68,7 +68,7 @@ int run_command(CommandOptions options, const Session& session) {
   const auto store = session.open(OpenMode::read_write);
   DestinationCommand& command = options.command;
   command.by = operator_name();
-  command.new_routes = chosen_routes(options.to, session);
+  command.new_routes = effective_routes(options.to, session);
   const CommandResult result = apply_command(*store, command);
   int status = kDone;
   std::string text;

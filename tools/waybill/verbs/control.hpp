@@ -6,7 +6,7 @@
 namespace waybill::cli {
 
 /// The wording allows for relays that deliver without being listed; see is_relay_listed().
-constexpr const char* kNoRelayListed =
+constexpr const char* kNoRelayListedAdvice =
     "`waybill who` lists no running relay: start one, unless an unlisted one runs (device, drain, embedded)";
 
 /// Returns who runs this command, as a pause names them.

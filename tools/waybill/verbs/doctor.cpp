@@ -27,9 +27,9 @@ namespace {
 
 using Level = Finding::Level;
 
-constexpr Duration kOldBacklog = std::chrono::hours{1};
-constexpr Duration kLongDelivery = std::chrono::hours{1};
-constexpr int kUnknown = 3;  ///< The other exit statuses are the levels of findings.
+constexpr Duration kBacklogAgeWarning = std::chrono::hours{1};
+constexpr Duration kInProgressAgeWarning = std::chrono::hours{1};
+constexpr int kExitStatusUnknown = 3;  ///< The other exit statuses are the levels of findings.
 
 constexpr const char* kDoctorExamples =
     R"(Exit status: 0 ok, 1 warning, 2 error, 3 unknown (the store can't be opened, or wrong usage). Each finding is
@@ -52,7 +52,7 @@ Finding backlog_finding(const StoreCounts& counts) {
   if (!totals.oldest) return {Level::ok, "backlog", depth, {}};
   const Duration age = age_of(*totals.oldest, counts.time);
   const std::string seen = depth + ", the oldest from " + format_time(*totals.oldest);
-  if (age < kOldBacklog) return {Level::ok, "backlog", seen, {}};
+  if (age < kBacklogAgeWarning) return {Level::ok, "backlog", seen, {}};
   return {Level::warning, "backlog", seen, "start a relay, or see what holds it: waybill list --status failed"};
 }
 
@@ -62,7 +62,7 @@ Finding progress_finding(IEventRepository& store) {
   std::size_t stuck = 0;
   std::string owner;
   for (const Event& event : store.query(filter, {.after_id = {}, .payloads = false})) {
-    if (!event.last_publish_time || store.now() - *event.last_publish_time < kLongDelivery) continue;
+    if (!event.last_publish_time || store.now() - *event.last_publish_time < kInProgressAgeWarning) continue;
     ++stuck;
     owner = event.locked_by.value_or("nobody");
   }
@@ -81,7 +81,7 @@ Finding clock_step_finding(IEventRepository& store) {
 }
 
 /// Describes a check that can't run, or a store that can't be opened.
-Finding failure(const char* name, const StorageError& error, const Session& session) {
+Finding failed_check_finding(const char* name, const StorageError& error, const Session& session) {
   return {Level::error, name, error.what(), init_command_for(error, session)};
 }
 
@@ -99,9 +99,9 @@ Finding with_preset_advice(Finding finding, IEventRepository& store, const Sessi
 }
 
 #ifdef WAYBILL_WITH_SETUP
-constexpr bool kExaminesBrokers = true;
+constexpr bool kWithBrokerChecks = true;
 #else
-constexpr bool kExaminesBrokers = false;  // A device's program stays small.
+constexpr bool kWithBrokerChecks = false;  // A device's program stays small.
 #endif
 
 struct DoctorArguments {
@@ -116,7 +116,7 @@ struct DoctorArguments {
   const CommonOptions& common = session.common;
   std::vector<std::string> urls;
   for (const RouteOptions& route :
-       to.empty() || common.has_own_routes ? common.routes : given_routes(to, session.transports))
+       to.empty() || common.has_own_routes ? common.routes : parse_route_flags(to, session.transports))
     urls.push_back(route.url);
   for (const auto& [subscription, start] : common.subscriptions) urls.push_back(subscription.to);
   std::vector<Finding> findings;
@@ -141,27 +141,27 @@ class FindingCollector {
       : session_(session) {
     using enum Problem::Kind;
     const bool strict = arguments.strict;
-    guarded({"store"}, true, [&] {
+    run_catching({"store"}, true, [&] {
       for (Finding& finding : store.diagnose()) add(std::move(finding), true);
     });
-    guarded({"preset"}, true, [&] {
+    run_catching({"preset"}, true, [&] {
       for (Finding& finding : rule_findings(store)) add(with_preset_advice(std::move(finding), store, session), strict);
     });
     StoreCounts counts;
-    guarded({"backlog", "dead"}, true, [&] {
+    run_catching({"backlog", "dead"}, true, [&] {
       counts = count_store(store);
       add(backlog_finding(counts), true);
       backlog_level_ = findings.back().level;
       add_problems(dead_problems(counts), "dead", {dead}, "no dead events", true);
     });
-    guarded({"in-progress"}, true, [&] { add(progress_finding(store), true); });
-    guarded({"clock-step"}, true, [&] { add(clock_step_finding(store), true); });
-    guarded({"security"}, strict, [&] {
-      for (Finding& finding : weak_security(session.common, store)) add(std::move(finding), strict);
+    run_catching({"in-progress"}, true, [&] { add(progress_finding(store), true); });
+    run_catching({"clock-step"}, true, [&] { add(clock_step_finding(store), true); });
+    run_catching({"security"}, strict, [&] {
+      for (Finding& finding : find_security_weaknesses(session.common, store)) add(std::move(finding), strict);
     });
     StoreHealth health;
     std::exception_ptr unread;
-    guarded({"routes"}, true, [&] {
+    run_catching({"routes"}, true, [&] {
       try {
         health = read_health(store, counts);
       } catch (const StorageError&) {
@@ -171,7 +171,7 @@ class FindingCollector {
       add_problems(health.problems, "routes", {no_route},
                    health.routes.empty() ? "no relay has run yet" : "every unfinished event has one", true);
     });
-    guarded({"destination"}, strict, [&] {
+    run_catching({"destination"}, strict, [&] {
       if (unread) std::rethrow_exception(unread);
       add_problems(health.problems, "destination", {down, failing, suspect, paused}, "none is noted as down or paused",
                    strict);
@@ -181,8 +181,8 @@ class FindingCollector {
       add_problems(health.problems, "source", {source_failing, source_lagging, source_unread}, "", strict);
       add_problems(health.problems, "retention", {retention}, "", true);
     });
-    if constexpr (kExaminesBrokers)
-      guarded({"durability"}, strict, [&] {
+    if constexpr (kWithBrokerChecks)
+      run_catching({"durability"}, strict, [&] {
         if (unread) return;
         for (Finding& finding : broker_findings(store, session, arguments.to)) add(std::move(finding), strict);
       });
@@ -191,20 +191,20 @@ class FindingCollector {
   }
 
   std::vector<Finding> findings;
-  Level worst{Level::ok};
+  Level worst_level{Level::ok};
 
  private:
   void add(Finding finding, bool counts) {
-    if (counts) worst = std::max(worst, finding.level);
+    if (counts) worst_level = std::max(worst_level, finding.level);
     findings.push_back(std::move(finding));
   }
 
   /// A store that fails gives an error under each name, and the other checks go on.
-  void guarded(std::initializer_list<const char*> names, bool counts, const std::function<void()>& run_check) {
+  void run_catching(std::initializer_list<const char*> names, bool counts, const std::function<void()>& run_check) {
     try {
       run_check();
     } catch (const StorageError& error) {
-      for (const char* name : names) add(failure(name, error, session_), counts);
+      for (const char* name : names) add(failed_check_finding(name, error, session_), counts);
     }
   }
 
@@ -237,11 +237,11 @@ void print_findings(const std::vector<Finding>& findings, const Session& session
 }
 
 /// Examines the logs that --from or the file's [[source]]s name. A broker has nothing to examine.
-std::vector<Finding> log_findings(Session session, const std::vector<std::string>& urls) {
-  std::erase_if(session.common.sources, [](const ConfiguredSource& source) { return !names_log(source.url); });
-  const std::vector<ChosenSource> sources = chosen_sources(session, urls);
+std::vector<Finding> change_log_findings(Session session, const std::vector<std::string>& urls) {
+  std::erase_if(session.common.sources, [](const ConfiguredSource& source) { return !is_change_log_url(source.url); });
+  const std::vector<ResolvedSource> sources = resolve_sources(session, urls);
   std::vector<Finding> findings;
-  for (const ChosenSource& source : sources) {
+  for (const ResolvedSource& source : sources) {
     if (!source.log) throw ConfigError("--from takes the URL of a database; " + source.name + " is a broker");
     for (Finding& finding : source.log->diagnose()) {
       if (sources.size() > 1) finding.detail.insert(0, source.name + ": ");
@@ -252,22 +252,23 @@ std::vector<Finding> log_findings(Session session, const std::vector<std::string
 }
 
 int run_doctor(const Session& session, const DoctorArguments& arguments) {
-  const std::vector<Finding> of_logs = kWithLog ? log_findings(session, arguments.from) : std::vector<Finding>{};
+  const std::vector<Finding> of_logs =
+      kWithChangeLog ? change_log_findings(session, arguments.from) : std::vector<Finding>{};
   std::vector<Finding> findings;
   int status = kDone;
   const std::string& url = session.common.store;
   try {
     // A log that goes straight through has no store to examine.
-    if (!kWithLog || of_logs.empty() || !(url.empty() || is_memory_store(url))) {
+    if (!kWithChangeLog || of_logs.empty() || !(url.empty() || is_memory_store(url))) {
       FindingCollector examination(*session.open(OpenMode::read_only), session, arguments);
       findings = std::move(examination.findings);
-      status = static_cast<int>(examination.worst);
+      status = static_cast<int>(examination.worst_level);
     }
   } catch (const StorageError& error) {
-    findings.push_back(failure("open", error, session));
-    status = kUnknown;
+    findings.push_back(failed_check_finding("open", error, session));
+    status = kExitStatusUnknown;
   }
-  if constexpr (kWithLog)
+  if constexpr (kWithChangeLog)
     for (const Finding& finding : of_logs) {
       status = std::max(status, static_cast<int>(finding.level));
       findings.push_back(finding);
@@ -283,12 +284,12 @@ Action define_doctor(CLI::App& app, Session& session) {
   app.add_flag("--strict", arguments->strict,
                "let the checks named destination, durability, security, relays, held-up, source and rules change the "
                "exit status too, and add the verdict of `waybill check`");
-  if constexpr (kExaminesBrokers)
+  if constexpr (kWithBrokerChecks)
     add_list(app, "--to", arguments->to,
              "also ask this broker for settings that can lose events; by default the destinations of --config")
         ->type_name("[PATTERN=]URL");
-  if constexpr (kWithLog)
-    refuse_shared_settings(*add_list(app, "--from", arguments->from,
+  if constexpr (kWithChangeLog)
+    ignore_global_settings(*add_list(app, "--from", arguments->from,
                                      "also examine whether this database's log can be read as a source; by default the "
                                      "databases among the [[source]]s of --config")
                                 ->type_name("URL"));

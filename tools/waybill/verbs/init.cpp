@@ -54,7 +54,7 @@ Examples:
 struct InitOptions {
   std::string indexes;
   std::string origin;
-  std::string server;
+  std::string dialect;
   bool print_sql{false};
   bool dry_run{false};
 };
@@ -68,13 +68,13 @@ Url with_indexes(Url url, const std::string& indexes) {
 }
 
 #ifdef WAYBILL_WITH_MYSQL
-bool is_server(const Url& url) { return url.scheme == "mysql" || url.scheme == "mariadb"; }
+bool is_mysql_url(const Url& url) { return url.scheme == "mysql" || url.scheme == "mariadb"; }
 
-std::string server_schema(const MysqlOptions& options, const std::string& server) {
-  if (server == "any") return mysql_schema_sql(options);
-  const MysqlServerKind kind = server == "mariadb" ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
+std::string mysql_schema_for_dialect(const MysqlOptions& options, const std::string& dialect) {
+  if (dialect == "any") return mysql_schema_sql(options);
+  const MysqlServerKind kind = dialect == "mariadb" ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
   try {
-    if (server.empty()) return mysql_schema_sql_for_database(options);
+    if (dialect.empty()) return mysql_schema_sql_for_database(options);
   } catch (const StorageError& error) {
     const std::string text = mysql_schema_sql(options);
     options.log(LogLevel::info, std::string(error.what()) +
@@ -91,8 +91,8 @@ std::string schema_text(const Url& url, [[maybe_unused]] const InitOptions& opti
   if (url.scheme == "sqlite") return sqlite_schema_sql(sqlite_options(url, session.open_context(OpenMode::read_only)));
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-  if (is_server(url))
-    return server_schema(mysql_options(url, session.open_context(OpenMode::read_only)), options.server);
+  if (is_mysql_url(url))
+    return mysql_schema_for_dialect(mysql_options(url, session.open_context(OpenMode::read_only)), options.dialect);
 #endif
 #ifdef WAYBILL_WITH_POSTGRES
   if (url.scheme == "postgres" || url.scheme == "postgresql")
@@ -106,7 +106,7 @@ std::vector<std::string> planned_changes(const Url& url, const Session& session)
   if (url.scheme == "sqlite") return sqlite_init_plan(sqlite_options(url, session.open_context(OpenMode::read_only)));
 #endif
 #ifdef WAYBILL_WITH_MYSQL
-  if (is_server(url)) return mysql_init_plan(mysql_options(url, session.open_context(OpenMode::read_only)));
+  if (is_mysql_url(url)) return mysql_init_plan(mysql_options(url, session.open_context(OpenMode::read_only)));
 #endif
 #ifdef WAYBILL_WITH_POSTGRES
   if (url.scheme == "postgres" || url.scheme == "postgresql")
@@ -126,7 +126,7 @@ bool has_preset(const Url& url, const Session& session) try {
 }
 
 /// What deletes data is said at once, and not left to `waybill rules`.
-std::string preset_in_words(const StoreRules& rules) {
+std::string preset_notice(const StoreRules& rules) {
   if (rules.find("preset") == nullptr) return {};
   const std::optional<Duration> age = parse_duration(rules.value("purge-after"));
   return ", with the preset " + rules.value("preset") + ". Finished events are " +
@@ -168,8 +168,8 @@ int run(const InitOptions& options, const Session& session) {
   if (session.common.json)
     print_line(object_text({{"store", session.store_name()}, {"ready", true}, {"preset", preset, !preset.empty()}}));
   else
-    session.tell("init: " + session.store_name() + " is ready" + preset_in_words(rules) +
-                 without_preset_in_words(*repository, session));
+    session.tell("init: " + session.store_name() + " is ready" + preset_notice(rules) +
+                 missing_preset_notice(*repository, session));
   return kDone;
 }
 
@@ -200,7 +200,7 @@ Action define_init(CLI::App& app, Session& session) {
                  "this store's id, sent with its events so that a receiver can tell senders apart; default: random")
       ->type_name("NAME");
   app.add_flag("--print-sql", options->print_sql, "only print the statements for a new store; nothing is changed");
-  add_choice(app, "--dialect", options->server, "KIND", "mysql|mariadb|any",
+  add_choice(app, "--dialect", options->dialect, "KIND", "mysql|mariadb|any",
              "with --print-sql: mysql, mariadb or any (SQL for both); default: the server is asked");
   app.add_flag("--dry-run", options->dry_run, "only say what would be changed");
   app.footer(kInitExamples);

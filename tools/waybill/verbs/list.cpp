@@ -27,9 +27,9 @@ Examples:
   waybill list --store sqlite:events.db --status dead --limit 0 --json > dead.ndjson
   waybill list --store sqlite:events.db --status pending --older-than 5m)";
 
-constexpr std::size_t kPageRows = 500;
-constexpr std::size_t kPayloadRows = 25;  // A database server sends them all, whatever their size.
-constexpr std::size_t kListedBytes = 4U << 20;
+constexpr std::size_t kRowsPerPage = 500;
+constexpr std::size_t kRowsPerPageWithPayloads = 25;  // A database server sends them all, whatever their size.
+constexpr std::size_t kMaxBytesPerPage = 4U << 20;
 
 struct ListOptions {
   FilterOptions filter;
@@ -63,12 +63,12 @@ int list_events(const ListOptions& options, const Session& session) {
                {"DESTINATION", 30},
                {"CREATED", 0},
                {"REASON", 50}}};
-  Page page{0, options.newest, {}, session.common.json && !options.no_payload, kListedBytes};
+  Page page{0, options.newest, {}, session.common.json && !options.no_payload, kMaxBytesPerPage};
   if (!options.after.empty()) page.after_id = static_cast<std::int64_t>(std::stoull(options.after));
   const std::size_t limit = options.limit == 0 ? SIZE_MAX : options.limit;
   std::size_t shown = 0;
   do {
-    page.limit = std::min(page.payloads ? kPayloadRows : kPageRows, limit - shown);
+    page.limit = std::min(page.payloads ? kRowsPerPageWithPayloads : kRowsPerPage, limit - shown);
     const FoundEvents found = find_events(*store, search, page);
     for (const Event& event : found.events) {
       if (session.common.json) {
@@ -87,7 +87,7 @@ int list_events(const ListOptions& options, const Session& session) {
     shown += found.events.size();
     page.after_id = found.next;
   } while (page.after_id && shown < limit);
-  if (shown == 0) options.filter.advise(session, "list");
+  if (shown == 0) options.filter.suggest_like_flag(session, "list");
   if (page.after_id)
     session.tell("list: there may be more: --after " + std::to_string(static_cast<std::uint64_t>(*page.after_id)) +
                  " shows the next ones");
@@ -124,7 +124,7 @@ int list_groups(const ListOptions& options, GroupBy by, const Session& session) 
   if (found.others > 0) session.tell("list: events in other groups: " + std::to_string(found.others));
   const auto waits = [](const FailureGroup& group) { return !group.dead; };
   if (std::any_of(found.groups.begin(), found.groups.end(), waits) && !is_relay_listed(*store))
-    session.tell(std::string{"list: failures wait for their next attempt, but "} + kNoRelayListed);
+    session.tell(std::string{"list: failures wait for their next attempt, but "} + kNoRelayListedAdvice);
   return kDone;
 }
 

@@ -29,7 +29,7 @@ delivers each of them at least once. Flags can also be set in the file of --conf
 )";
 
 /// Escapes what troff would take for a request.
-std::string troff(std::string_view text) {
+std::string troff_escaped(std::string_view text) {
   std::string out;
   if (text.starts_with('.') || text.starts_with('\'')) out = "\\&";
   for (const char character : text) {
@@ -52,14 +52,14 @@ void write_text(std::ostream& out, const std::string& text) {
       out << (indented ? ".EX\n" : ".EE\n");
       as_is = indented;
     }
-    out << (line.empty() && !as_is ? ".PP" : troff(line)) << "\n";
+    out << (line.empty() && !as_is ? ".PP" : troff_escaped(line)) << "\n";
   }
   if (as_is) out << ".EE\n";
 }
 
 void write_options(std::ostream& out, const std::vector<OptionHelp>& options) {
   for (const OptionHelp& option : options)
-    out << ".TP\n.B " << troff(option.usage) << "\n" << troff(option.text) << "\n";
+    out << ".TP\n.B " << troff_escaped(option.usage) << "\n" << troff_escaped(option.text) << "\n";
 }
 
 void write_man_page(std::ostream& out, const std::vector<VerbApp>& verbs) {
@@ -74,7 +74,7 @@ void write_man_page(std::ostream& out, const std::vector<VerbApp>& verbs) {
   std::string_view group;
   for (const VerbApp& one : verbs) {
     if (std::exchange(group, one.verb->group) != one.verb->group) out << ".SH COMMANDS: " << group << "\n";
-    out << ".SS waybill " << one.verb->name << "\n" << troff(one.verb->summary) << ".\n";
+    out << ".SS waybill " << one.verb->name << "\n" << troff_escaped(one.verb->summary) << ".\n";
     write_options(out, describe_options(*one.app, false));
     out << ".PP\n";
     write_text(out, one.app->get_footer());

@@ -47,10 +47,10 @@ Examples:
   waybill put --store 'sqlite:events.db?max_payload=4MiB' --batch 500 events.ndjson)";
 
 /// Events of one transaction are held in memory together: no more than this, whatever --batch says.
-constexpr std::size_t kBatchBytes = 8U << 20;
+constexpr std::size_t kMaxBatchBytes = 8U << 20;
 /// So much of a file is parsed while the events before it are written.
 constexpr std::size_t kReadAheadBytes = 512U << 10;
-constexpr auto kProgressEvery = std::chrono::milliseconds{200};
+constexpr auto kProgressInterval = std::chrono::milliseconds{200};
 
 struct PutOptions {
   std::string file{"-"};
@@ -70,15 +70,15 @@ struct PutCounts {
 };
 
 /// Says where an event is in the input.
-struct PutEntry {
+struct InputLocation {
   input::Place place;
   std::uint64_t number{0};  ///< from 1
 };
 
 /// Remembers the aggregates that miss an event, because that event will follow their later ones when it is put again.
-class OrderGaps {
+class OrderingGapTracker {
  public:
-  void add(const NewEvent& missing, const PutEntry& entry) {
+  void add(const NewEvent& missing, const InputLocation& entry) {
     const std::size_t bytes = missing.aggregate_type.size() + missing.aggregate_id.size();
     if (missing.aggregate_type.empty() || missing.aggregate_id.empty() || bytes > kMaxAggregateBytes ||
         gaps_.size() == kMaxGaps) {
@@ -90,7 +90,8 @@ class OrderGaps {
   }
 
   /// Returns what a stored event has overtaken. Each gap is reported once.
-  [[nodiscard]] std::optional<std::string> overtaken_by(const NewEvent& stored, const PutEntry& entry) {
+  [[nodiscard]] std::optional<std::string> describe_overtaken_event(const NewEvent& stored,
+                                                                    const InputLocation& entry) {
     const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
     if (found != gaps_.end() && found->second.is_first_overtaken_by(entry))
       return "overtakes the event of " + stored.aggregate_type + "/" + stored.aggregate_id + " that was not stored (" +
@@ -107,11 +108,11 @@ class OrderGaps {
   static constexpr std::size_t kMaxAggregateBytes = 512;
 
   struct Gap {
-    PutEntry entry;
-    bool told{false};
+    InputLocation entry;
+    bool is_reported{false};
 
-    bool is_first_overtaken_by(const PutEntry& stored) {
-      return stored.number > entry.number && !std::exchange(told, true);
+    bool is_first_overtaken_by(const InputLocation& stored) {
+      return stored.number > entry.number && !std::exchange(is_reported, true);
     }
   };
 
@@ -133,16 +134,16 @@ class PutJob {
  private:
   [[nodiscard]] input::ReadOptions read_options() const;
   void read_all();
-  void take(input::Item& item);
+  void process_input_item(input::Item& item);
   [[nodiscard]] bool may_conflict(const NewEvent& event);
-  void report(const NewEvent& event, const PutEntry& entry, const std::string& reason);
+  void report_rejected_event(const NewEvent& event, const InputLocation& entry, const std::string& reason);
   void warn(const std::string& warning);
   void flush();
   void append_one_by_one();
   void record_append_result(std::size_t index, const AppendResult& result);
   void show_progress(std::uint64_t line);
   void clear_progress();
-  [[nodiscard]] int stopped(const StorageError& error);
+  [[nodiscard]] int report_store_failure(const StorageError& error);
   [[nodiscard]] std::string summary() const;
   void print_json() const;
 
@@ -154,9 +155,9 @@ class PutJob {
   std::unique_ptr<input::EventReader> reader_;
   std::uint64_t entries_read_{0};
   waybill::detail::CheckedBatch batch_;
-  std::vector<PutEntry> entries_;                 ///< where each event of the batch came from
+  std::vector<InputLocation> entries_;            ///< where each event of the batch came from
   std::set<std::string> event_numbers_in_batch_;  ///< It is used only with --stop-on-error.
-  OrderGaps gaps_;
+  OrderingGapTracker gaps_;
   std::optional<input::Place> stopped_at_;  ///< where the run has ended early
   std::size_t batch_bytes_{0};
   PutCounts counts_;
@@ -179,7 +180,7 @@ input::ReadOptions PutJob::read_options() const {
 }
 
 /// Reports an event that is not stored.
-void PutJob::report(const NewEvent& event, const PutEntry& entry, const std::string& reason) {
+void PutJob::report_rejected_event(const NewEvent& event, const InputLocation& entry, const std::string& reason) {
   clear_progress();
   std::fprintf(stderr, "%s: %s\n", to_string(entry.place).c_str(), printable_line(reason).c_str());
   gaps_.add(event, entry);
@@ -198,19 +199,19 @@ bool PutJob::may_conflict(const NewEvent& event) {
   return stored && !content_difference(*stored, event).empty();
 }
 
-void PutJob::take(input::Item& item) {
-  const PutEntry entry{item.place, ++entries_read_};
+void PutJob::process_input_item(input::Item& item) {
+  const InputLocation entry{item.place, ++entries_read_};
   for (const std::string& warning : item.warnings) warn(warning + " (first in " + to_string(item.place) + ")");
   if (!item.refusal.empty()) {
     if (options_.stop_on_error) flush();
     if (stopped_at_) return;
     ++counts_.refused;
-    return report(item.checked ? item.checked->get() : item.event, entry, item.refusal);
+    return report_rejected_event(item.checked ? item.checked->get() : item.event, entry, item.refusal);
   }
   batch_bytes_ += item.bytes;
   batch_.add(std::move(item.checked).value());
   entries_.push_back(entry);
-  const bool is_full = entries_.size() >= options_.batch || batch_bytes_ >= kBatchBytes;
+  const bool is_full = entries_.size() >= options_.batch || batch_bytes_ >= kMaxBatchBytes;
   if (is_full || (options_.stop_on_error && may_conflict(batch_.events().back()))) flush();
 }
 
@@ -232,7 +233,7 @@ void PutJob::read_all() {
   while (!stopped_at_) {
     input::Item* item = items.next();
     if (item == nullptr) break;
-    take(*item);
+    process_input_item(*item);
     show_progress(item->place.line);
   }
   flush();
@@ -240,11 +241,11 @@ void PutJob::read_all() {
 
 void PutJob::record_append_result(std::size_t index, const AppendResult& result) {
   const NewEvent& event = batch_.events()[index];
-  const PutEntry& entry = entries_[index];
+  const InputLocation& entry = entries_[index];
   switch (result.status) {
     case AppendStatus::inserted:
       ++counts_.inserted;
-      if (const auto gap = gaps_.overtaken_by(event, entry))
+      if (const auto gap = gaps_.describe_overtaken_event(event, entry))
         warn("event " + event.event_no + " " + *gap + "; --stop-on-error keeps the order");
       if (const auto number = renumbered_as(result)) {
         clear_progress();
@@ -257,8 +258,9 @@ void PutJob::record_append_result(std::size_t index, const AppendResult& result)
       break;
     case AppendStatus::conflict:
       ++counts_.conflicts;
-      report(event, entry,
-             "event " + event.event_no + " conflicts with the stored one: " + result.difference + " differs");
+      report_rejected_event(
+          event, entry,
+          "event " + event.event_no + " conflicts with the stored one: " + result.difference + " differs");
       break;
   }
 }
@@ -285,7 +287,7 @@ void PutJob::append_one_by_one() {
       record_append_result(index, results.front());
     } catch (const InvalidEvent& error) {
       ++counts_.refused;
-      report(batch_.events()[index], entries_[index], error.what());
+      report_rejected_event(batch_.events()[index], entries_[index], error.what());
     } catch (const StorageError&) {
       entries_.erase(entries_.begin(), entries_.begin() + static_cast<std::ptrdiff_t>(index));  // go on from here
       throw;
@@ -297,7 +299,7 @@ void PutJob::show_progress(std::uint64_t line) {
   if (!shows_progress_) return;
   const auto now = std::chrono::steady_clock::now();
   if (now < next_progress_at_) return;
-  next_progress_at_ = now + kProgressEvery;
+  next_progress_at_ = now + kProgressInterval;
   progress_shown_ = true;
   std::fprintf(stderr, "\rput: %llu lines read, %llu inserted", static_cast<unsigned long long>(line),
                static_cast<unsigned long long>(counts_.inserted));
@@ -326,7 +328,7 @@ void PutJob::print_json() const {
 }
 
 /// The batch under way was not written, all before it was.
-int PutJob::stopped(const StorageError& error) {
+int PutJob::report_store_failure(const StorageError& error) {
   clear_progress();
   stopped_at_ = entries_.front().place;
   print_json();
@@ -346,7 +348,7 @@ int PutJob::run() {
     read_all();
   } catch (const StorageError& error) {
     if (entries_.empty()) throw;
-    return stopped(error);
+    return report_store_failure(error);
   } catch (const input::FormError& error) {
     clear_progress();
     ++counts_.refused;

@@ -35,28 +35,28 @@ Examples:
   waybill reconcile --store sqlite:events.db --against kafka://kafka:9092/orders --topic orders
   waybill reconcile --store sqlite:events.db --against 'kafka://kafka:9092/orders?number={key}' --include-undelivered)";
 
-constexpr int kInconclusive = 4;
+constexpr int kExitStatusInconclusive = 4;
 constexpr std::size_t kRowsPrintedAtOnce = 500;
 
 struct ReconcileOptions {
   FilterOptions filter;
   ReconcileRequest request;
-  std::string against;
+  std::string receiver_url;
   std::string consumer;
   std::string kept_for;
   std::size_t limit{100};
 };
 
-std::optional<Duration> read_kept_for(const std::string& text) {
+std::optional<Duration> parse_receiver_retention(const std::string& text) {
   return text == "forever" ? Duration::max() : parse_duration(text);
 }
 
-std::string check_kept_for(const std::string& text) {
-  return read_kept_for(text) ? "" : "'" + text + "' is neither a duration, such as 30d, nor forever";
+std::string check_receiver_retention(const std::string& text) {
+  return parse_receiver_retention(text) ? "" : "'" + text + "' is neither a duration, such as 30d, nor forever";
 }
 
-std::unique_ptr<IArrivals> open_arrivals(const ReconcileOptions& options, const Session& session) {
-  const Url url = options.against.empty() ? session.store_url() : Url::parse(options.against);
+std::unique_ptr<IArrivals> open_receiver_records(const ReconcileOptions& options, const Session& session) {
+  const Url url = options.receiver_url.empty() ? session.store_url() : Url::parse(options.receiver_url);
   if (url.scheme == "kafka" || brokers::find_broker(url.scheme) != nullptr) {
     if (!options.consumer.empty()) throw ConfigError("--consumer is a name in an inbox; a topic has none");
     return open_topic_arrivals(url);
@@ -100,7 +100,7 @@ int run_reconcile(const ReconcileOptions& options, const Session& session) {
   const auto store = session.open(request.send_again ? OpenMode::read_write : OpenMode::read_only);
   request.search = options.filter.search(*store);
   request.routes = session.common.routes;
-  if (!options.kept_for.empty()) request.kept_for = read_kept_for(options.kept_for);
+  if (!options.kept_for.empty()) request.kept_for = parse_receiver_retention(options.kept_for);
   Table table{{{"MISSING", 0}, {"TYPE", 30}, {"SENT", 0}}};
   std::size_t shown = 0;
   request.on_missing = [&](const MissingEvent& event) {
@@ -111,11 +111,11 @@ int run_reconcile(const ReconcileOptions& options, const Session& session) {
                (event.time ? format_short(*event.time) : "") + (event.archived ? " (archived)" : "")});
     if (shown % kRowsPrintedAtOnce == 0) table.print();
   };
-  const Reconciliation result = reconcile(*store, *open_arrivals(options, session), request);
+  const Reconciliation result = reconcile(*store, *open_receiver_records(options, session), request);
   if (shown > 0 && !session.common.json) table.print();
   print_reconciliation(result, options, session);
   if (shown < result.missing) session.tell("reconcile: --limit 0 names all missing events");
-  if (result.verdict == Reconciliation::Verdict::inconclusive) return kInconclusive;
+  if (result.verdict == Reconciliation::Verdict::inconclusive) return kExitStatusInconclusive;
   return result.verdict == Reconciliation::Verdict::complete ? kDone : kNotAccepted;
 }
 
@@ -124,7 +124,7 @@ int run_reconcile(const ReconcileOptions& options, const Session& session) {
 Action define_reconcile(CLI::App& app, Session& session) {
   const auto options = std::make_shared<ReconcileOptions>();
   ReconcileRequest& request = options->request;
-  app.add_option("--against", options->against,
+  app.add_option("--against", options->receiver_url,
                  "the database that has the inbox, or kafka://HOST/TOPIC; by default the store's own database")
       ->type_name("URL");
   app.add_option("--consumer", options->consumer, "the consumer's name in the inbox")->type_name("NAME");
@@ -133,7 +133,7 @@ Action define_reconcile(CLI::App& app, Session& session) {
                  "the other side deletes nothing younger than this, such as 30d or forever; by default it is trusted "
                  "only back to its oldest record")
       ->type_name("DURATION")
-      ->check(check_kept_for);
+      ->check(check_receiver_retention);
   app.add_flag("--include-undelivered", request.include_undelivered,
                "also expect the events that Waybill has not delivered, because another program sends them");
   app.add_flag("--send-again", request.send_again, "queue the missing events for their route or subscription");

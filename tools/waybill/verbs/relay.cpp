@@ -78,15 +78,15 @@ struct WorkArguments {
   RelayArguments relay;
   std::string program;
   Duration timeout{std::chrono::seconds{30}};
-  std::string other{"retry"};
+  std::string on_other_exit_status{"retry"};
   std::string format{"cloudevents"};
   std::string env;
 };
 
 struct SourceArguments {
   std::vector<std::string> urls;
-  bool of_file{false};
-  const CLI::Option* flag{nullptr};  ///< The flag that sets `of_file`.
+  bool uses_config_sources{false};
+  const CLI::Option* flag{nullptr};  ///< The flag that sets `uses_config_sources`.
 };
 
 bool has_sources(const CommonOptions& common) {
@@ -96,7 +96,7 @@ bool has_sources(const CommonOptions& common) {
 
 /// Returns whether the store's rule `sources` is `yes`. A store that is unreachable, or is yet to be created, is taken
 /// to have the preset that this relay names.
-bool has_rule_of_sources(const Session& store) {
+bool has_sources_rule_enabled(const Session& store) {
   const Url url = store.store_url();
   const bool names_preset = url.option("preset") != nullptr;
   try {
@@ -111,13 +111,13 @@ bool has_rule_of_sources(const Session& store) {
 
 /// Removes the configuration file's sources from the session, unless --sources or their store's rule `sources` asks for
 /// them.
-void choose_sources_of_file(const SourceArguments& given, Session& session) {
+void filter_config_sources(const SourceArguments& given, Session& session) {
   CommonOptions& common = session.common;
-  if (given.of_file || !has_sources(common)) return;
+  if (given.uses_config_sources || !has_sources(common)) return;
   bool leaves_any = false;
   const std::vector<Session> stores = store_sessions(session);
   const auto choose = [&](std::vector<ConfiguredSource>& sources, const Session* store) {
-    if (sources.empty() || (given.flag->count() == 0 && store != nullptr && has_rule_of_sources(*store))) return;
+    if (sources.empty() || (given.flag->count() == 0 && store != nullptr && has_sources_rule_enabled(*store))) return;
     sources.clear();
     leaves_any = true;
   };
@@ -131,7 +131,7 @@ void choose_sources_of_file(const SourceArguments& given, Session& session) {
 void add_sources(const SourceArguments& given, RelayArguments& arguments, Session& session) {
   CommonOptions& common = session.common;
   for (const std::string& url : given.urls) common.sources.push_back({url});
-  for (const ConfiguredSource& source : common.sources) warn_of_url(session.log(), source.url);
+  for (const ConfiguredSource& source : common.sources) warn_about_risky_url(session.log(), source.url);
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
   if (!common.sources.empty()) (void)session.store_url();
   if (!has_sources(common)) throw ConfigError("--sources: there is no [[source]] section in --config");
@@ -151,8 +151,9 @@ std::string exec_url(const WorkArguments& arguments) {
   Url url;
   url.scheme = "exec";
   url.path = arguments.program;
-  url.query = {
-      {"timeout", format_duration(arguments.timeout)}, {"other", arguments.other}, {"format", arguments.format}};
+  url.query = {{"timeout", format_duration(arguments.timeout)},
+               {"other", arguments.on_other_exit_status},
+               {"format", arguments.format}};
   if (!arguments.env.empty()) url.query.emplace_back("env", arguments.env);
   return url.to_string();
 }
@@ -166,7 +167,7 @@ std::string with_message_table(Url url, bool has_table) {
 
 /// Points the session at the table of jobs for `work`. Drops the stores' own routes and the subscriptions of the
 /// configuration file, because those are meant for `relay`.
-void turn_to_messages(Session& session) {
+void switch_to_job_table(Session& session) {
   CommonOptions& common = session.common;
   common.has_own_routes = false;
   common.subscriptions.clear();
@@ -189,7 +190,7 @@ void add_delivery_options(CLI::App& app, RelayArguments& arguments) {
                "deliver new events without claiming them, so that an event's row is updated once, after the delivery, "
                "instead of before and after");
   if constexpr (kWithSubscriptions)
-    add_list(app, "--allow-destination", arguments.allowed,
+    add_list(app, "--allow-destination", arguments.allowed_destination_globs,
              "deliver the store's subscriptions whose URL matches this pattern, such as 'https://*'; without the flag, "
              "this relay delivers none of them")
         ->type_name("GLOB");
@@ -259,15 +260,15 @@ Action define_relay(CLI::App& app, Session& session) {
   const auto arguments = std::make_shared<RelayArguments>();
   add_list(app, "--to", arguments->to, "where events go; repeat for more routes")->type_name("[PATTERN=]URL");
   const auto sources = std::make_shared<SourceArguments>();
-  refuse_shared_settings(
+  ignore_global_settings(
       *add_list(app, "--from", sources->urls, "also take events in from this source, as `consume` does")
            ->type_name("URL"));
-  CLI::Option* flag =
-      app.add_flag("--sources", sources->of_file, "also take events in from the [[source]] sections of --config");
-  refuse_shared_settings(*flag);
+  CLI::Option* flag = app.add_flag("--sources", sources->uses_config_sources,
+                                   "also take events in from the [[source]] sections of --config");
+  ignore_global_settings(*flag);
   sources->flag = flag;
 #ifdef WAYBILL_WITH_HANDLERS
-  refuse_shared_settings(
+  ignore_global_settings(
       *app.add_flag("--handlers")
            ->description("deliver to functions of the program that has started this relay; Waybill's "
                          "packages for Java, Python, Node.js and Go pass this flag themselves"));
@@ -278,15 +279,15 @@ Action define_relay(CLI::App& app, Session& session) {
   session.add_otlp_option(app);
   app.footer(kRelayExamples);
   return [arguments, sources, &app, &session] {
-    arguments->service.named = named_rules(app);
+    arguments->service.named = rules_set_by_flags(app);
     const auto run = [&] {
-      choose_sources_of_file(*sources, session);
-      if (sources->of_file || !sources->urls.empty() || has_sources(session.common))
+      filter_config_sources(*sources, session);
+      if (sources->uses_config_sources || !sources->urls.empty() || has_sources(session.common))
         add_sources(*sources, *arguments, session);
       return run_relay(*arguments, session);
     };
 #ifdef WAYBILL_WITH_HANDLERS
-    if (app.count("--handlers") > 0) return run_for_service(*arguments, session, run);
+    if (app.count("--handlers") > 0) return run_as_child_of_service(*arguments, session, run);
 #endif
     return run();
   };
@@ -298,7 +299,7 @@ Action define_work(CLI::App& app, Session& session) {
   add_duration(app, "--timeout", arguments->timeout,
                "time limit for one run; then the program and its children are killed",
                {std::chrono::milliseconds{1}, std::chrono::hours{24}});
-  add_choice(app, "--other", arguments->other, "RULE", "retry|reject",
+  add_choice(app, "--other", arguments->on_other_exit_status, "RULE", "retry|reject",
              "after an exit status other than 0 (done) and 75 (always retried): retry, or reject for good");
   add_choice(app, "--format", arguments->format, "FORMAT", "cloudevents|event|payload",
              "the format of the program's standard input: cloudevents, event or payload");
@@ -311,10 +312,10 @@ Action define_work(CLI::App& app, Session& session) {
   session.add_otlp_option(app);
   app.footer(kWorkExamples);
   return [arguments, &app, &session] {
-    arguments->relay.service.named = named_rules(app);
+    arguments->relay.service.named = rules_set_by_flags(app);
     arguments->relay.verb = "work";
     arguments->relay.to = {exec_url(*arguments)};
-    turn_to_messages(session);
+    switch_to_job_table(session);
     return run_relay(arguments->relay, session);
   };
 }

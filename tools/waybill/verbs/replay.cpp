@@ -45,7 +45,7 @@ int run_replay(const ReplayOptions& options, const Session& session) {
   }
   print_line(counted(count, "event") + (options.dry_run ? " would be" : "") + " queued for " + subscription.name +
              (subscription.paused ? ", which is paused" : ""));
-  if (count == 0) options.filter.advise(session, "replay");
+  if (count == 0) options.filter.suggest_like_flag(session, "replay");
   return kDone;
 }
 

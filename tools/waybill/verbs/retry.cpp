@@ -61,7 +61,7 @@ Examples:
 /// Describes one of the three verbs.
 struct ChangeVerb {
   const char* name;
-  const char* done;
+  const char* past_participle;
   const char* examples;
   ChangeResult (*run)(IEventRepository&, const ChangeRequest&);
 };
@@ -74,15 +74,15 @@ std::string deliveries_text(std::size_t count) {
 }
 
 /// Sums up the events that a filter has chosen in vain. They all have the same kind of reason.
-std::string refusals_text(const decltype(ChangeResult::refused)& refused, const ChangeVerb& manual) {
-  constexpr std::size_t kMostNamed = 5;
-  if (const auto& [number, why] = refused.front(); &manual != &kCancel)
+std::string refusals_text(const decltype(ChangeResult::refused)& refused, const ChangeVerb& change_verb) {
+  constexpr std::size_t kMaxEventsNamed = 5;
+  if (const auto& [number, why] = refused.front(); &change_verb != &kCancel)
     return "warning: left out " + counted(refused.size(), "event") + "; " + shown_number(number) + ": " + why;
   std::string text =
       "warning: too late for " + counted(refused.size(), "event") + " that a relay had taken, and that may arrive:";
-  for (const auto& [number, why] : std::span(refused).first(std::min(refused.size(), kMostNamed)))
+  for (const auto& [number, why] : std::span(refused).first(std::min(refused.size(), kMaxEventsNamed)))
     text += ' ' + shown_number(number);
-  return text + (refused.size() > kMostNamed ? " ..." : "");
+  return text + (refused.size() > kMaxEventsNamed ? " ..." : "");
 }
 
 struct ChangeVerbOptions {
@@ -91,38 +91,40 @@ struct ChangeVerbOptions {
   bool all{false};
 };
 
-int run_change(const ChangeVerbOptions& options, const ChangeVerb& manual, const Session& session) {
+int run_change(const ChangeVerbOptions& options, const ChangeVerb& change_verb, const Session& session) {
   ChangeRequest request = options.request;
   if (request.numbers.empty() != (options.filter.any() || options.all))
     throw ConfigError(request.numbers.empty()
                           ? "which events? Give event numbers, a filter such as --status dead, or --all for every one"
                           : "give either event numbers or a filter, not both");
-  const char* verb = manual.name;
-  const char* done = manual.done;
+  const char* verb = change_verb.name;
+  const char* past_participle = change_verb.past_participle;
   const auto store = session.open(request.dry_run ? OpenMode::read_only : OpenMode::read_write);
   request.search = options.filter.search(*store);
   // Scripts of earlier releases must not begin to give up deliveries, so `cancel` has to be told.
-  if (&manual == &kRetry) request.search.with_deliveries = true;
+  if (&change_verb == &kRetry) request.search.with_deliveries = true;
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet && request.numbers.empty())
-    request.progress = [&](std::size_t changed) { std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, done); };
-  const auto [changed, refused, deliveries, left_out] = manual.run(*store, request);
+    request.progress = [&](std::size_t changed) {
+      std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, past_participle);
+    };
+  const auto [changed, refused, deliveries, left_out] = change_verb.run(*store, request);
   const bool is_search = request.numbers.empty();
-  if (is_search && !refused.empty()) session.complain(verb, refusals_text(refused, manual));
+  if (is_search && !refused.empty()) session.complain(verb, refusals_text(refused, change_verb));
   for (const auto& [number, why] : std::span(refused).first(is_search ? 0 : refused.size())) {
-    const std::string meant = guess_for_event(number, *store, verb);
+    const std::string meant = hint_for_unknown_event(number, *store, verb);
     session.complain(verb, shown_number(number) + ": " + why + (meant.empty() ? "" : "; " + meant));
   }
   if (left_out > 0)
     session.tell(verb + (": left out " + deliveries_text(left_out)) + " of subscriptions" +
                  (is_search ? ", also dead" : "") + "; --deliveries include takes them too");
   else if (changed == 0 && (!is_search || refused.empty()))
-    options.filter.advise(session, verb);
-  if (&manual == &kCancel && is_search && request.search.subscription.empty() && !request.search.routes_only &&
+    options.filter.suggest_like_flag(session, verb);
+  if (&change_verb == &kCancel && is_search && request.search.subscription.empty() && !request.search.routes_only &&
       request.search.filter.dead != true && !session.common.json && has_readable_subscriptions(*store))
     session.tell(
         "cancel: a filter selects events by their own status; deliveries of an event that its route is done "
         "with are cancelled by its number, or with --subscription");
-  const std::string answer = object_text({{done, changed},
+  const std::string answer = object_text({{past_participle, changed},
                                           {"failed", refused.size()},
                                           {"dry_run", request.dry_run},
                                           {"deliveries", deliveries, deliveries > 0},
@@ -131,12 +133,12 @@ int run_change(const ChangeVerbOptions& options, const ChangeVerb& manual, const
   if (deliveries > 0) what = (changed > deliveries ? what + " and " : "") + deliveries_text(deliveries);
   print_line(session.common.json
                  ? answer
-                 : what + (request.dry_run ? " would be " : " ") + done +
+                 : what + (request.dry_run ? " would be " : " ") + past_participle +
                        (request.search.subscription.empty() ? "" : " for " + request.search.subscription));
   return refused.empty() || is_search ? kDone : kFailed;
 }
 
-Action define_change(CLI::App& app, Session& session, const ChangeVerb& manual) {
+Action define_change(CLI::App& app, Session& session, const ChangeVerb& change_verb) {
   const auto options = std::make_shared<ChangeVerbOptions>();
   ChangeRequest& request = options->request;
   add_operands(app, "EVENT_NO", request.numbers, "the event numbers to act on; give these, or else a filter or --all");
@@ -145,13 +147,13 @@ Action define_change(CLI::App& app, Session& session, const ChangeVerb& manual) 
                "select all events that this command can change; required when no number or filter is given");
   app.add_flag("--dry-run", request.dry_run, "only count the events; change nothing");
   add_count(app, "--batch", request.batch, "events changed in one transaction", {1, 10000});
-  if (&manual == &kSend) app.add_flag("--again", request.again, "also events that are delivered or cancelled");
-  if (&manual == &kCancel)
+  if (&change_verb == &kSend) app.add_flag("--again", request.again, "also events that are delivered or cancelled");
+  if (&change_verb == &kCancel)
     app.add_option("--reason", request.reason, "the reason to store with each cancelled event or delivery")
         ->type_name("TEXT")
         ->capture_default_str();
-  app.footer(manual.examples);
-  return [options, &manual, &session] { return run_change(*options, manual, session); };
+  app.footer(change_verb.examples);
+  return [options, &change_verb, &session] { return run_change(*options, change_verb, session); };
 }
 
 }  // namespace

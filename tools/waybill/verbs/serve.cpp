@@ -51,14 +51,14 @@ struct ServeArguments {
   bool check{false};
   bool create_tables{false};
   MaintenanceOptions maintenance{};
-  std::vector<std::string> named_rules{};
+  std::vector<std::string> rules_set_by_flags{};
 };
 
 server::HttpServerOptions server_options(const ServeArguments& arguments) {
   server::HttpServerOptions options;
   options.address = server::ListenAddress::parse(arguments.listen);
   options.max_body = arguments.max_body;
-  options.lowest_tls = static_cast<server::TlsVersion>(arguments.tls_min_version.back() - '0');
+  options.min_tls_version = static_cast<server::TlsVersion>(arguments.tls_min_version.back() - '0');
   if (arguments.certificate.empty() != arguments.key.empty()) throw ConfigError("--certificate and --key go together");
   if (!arguments.certificate.empty()) {
     options.certificate = read_settings(arguments.certificate, "--certificate");
@@ -71,23 +71,24 @@ server::Access access_of(const ServeArguments& arguments, const server::HttpServ
   if (!arguments.tokens.empty())
     return server::Access::from_text(read_settings(arguments.tokens, "--tokens"), arguments.tokens);
   const std::string& host = options.address.host;
-  if (!server::is_this_machine(host))
+  if (!server::is_loopback_host(host))
     throw ConfigError("other machines can reach " + host +
                       "; require tokens with --tokens FILE, or listen on 127.0.0.1");
   return {};
 }
 
-void warn_of_open_secrets(const ServeArguments& arguments, const server::ListenAddress& address, const LogSink& log) {
+void warn_about_exposed_secrets(const ServeArguments& arguments, const server::ListenAddress& address,
+                                const LogSink& log) {
   warn_if_world_readable(log, arguments.tokens);
   warn_if_world_readable(log, arguments.key);
-  if (!arguments.tokens.empty() && arguments.certificate.empty() && !server::is_this_machine(address.host))
+  if (!arguments.tokens.empty() && arguments.certificate.empty() && !server::is_loopback_host(address.host))
     log(LogLevel::warning, "without TLS, tokens and events can be read on their way to " + address.host +
                                "; use --certificate and --key, or listen on 127.0.0.1 behind a proxy that speaks TLS");
 }
 
 /// Returns an empty text if the store answers, else only the kind of error, since callers need no token to see it.
-std::string problem_of(server::StorePool& stores, const server::Traffic& traffic) {
-  if (const auto code = traffic.refusal()) return "the store: " + std::string{to_string(*code)};
+std::string readiness_problem(server::StorePool& stores, const server::Traffic& traffic) {
+  if (const auto code = traffic.recent_append_error()) return "the store: " + std::string{to_string(*code)};
   try {
     Page one;
     one.limit = 1;
@@ -100,7 +101,7 @@ std::string problem_of(server::StorePool& stores, const server::Traffic& traffic
 }
 
 /// A backlog grows most while no relay is there to write it into the history.
-void note_backlog(IEventRepository& store, const server::Figures& figures) {
+void record_backlog_history(IEventRepository& store, const server::Figures& figures) {
   add_to_history(store, figures.time,
                  backlog_samples(figures.routes, backlog_by_route(figures, filter_of(figures.routes))));
 }
@@ -110,15 +111,15 @@ int check(const ServeArguments& arguments, const Session& session) {
   (void)AllowedDestinations{arguments.destinations};
   server::HttpServerOptions options = server_options(arguments);
   (void)access_of(arguments, options);
-  warn_of_open_secrets(arguments, options.address, session.log());
-  if (!arguments.audit.empty() && !could_write(arguments.audit))
+  warn_about_exposed_secrets(arguments, options.address, session.log());
+  if (!arguments.audit.empty() && !is_writable_or_creatable(arguments.audit))
     throw ConfigError("can't write the audit file " + arguments.audit);
   ListenCheck{"serve", session.log()}.address(options.address);
   check_retention(arguments.maintenance.retention, session.connector(OpenMode::read_only));
   if (check_store(session, arguments.create_tables)) {
     const auto store = session.open(OpenMode::read_only);
     check_retention(
-        retention_by(read_rules(*store), arguments.maintenance.retention, arguments.named_rules, session.log()),
+        retention_by(read_rules(*store), arguments.maintenance.retention, arguments.rules_set_by_flags, session.log()),
         *store);
   }
   options.address = {};  // The real address is in use when a running server checks a reload.
@@ -135,24 +136,24 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   server::HttpServerOptions options = server_options(arguments);
   options.answered = [&traffic](unsigned status) { traffic.answered(status); };
   server::Access access = access_of(arguments, options);
-  warn_of_open_secrets(arguments, options.address, session.log());
+  warn_about_exposed_secrets(arguments, options.address, session.log());
   api::Audit audit{arguments.audit, session.log()};
   std::unique_ptr<IEventRepository> appending = observer->trace_store(open());
   const StoreTraits traits = appending->store_traits();
   const StoreRules rules = read_rules(*appending);
   // This logs where the flags and the rules differ.
-  (void)retention_by(rules, arguments.maintenance.retention, arguments.named_rules, session.log());
+  (void)retention_by(rules, arguments.maintenance.retention, arguments.rules_set_by_flags, session.log());
   Appender appender{std::move(appending), {.limits = traits.limits}};
   server::StorePool stores{open};
   const Url url = session.store_url();
-  server::StoreFigures figures(open, store_file(url), session.log(), server::StoreFigures::Memory::store, note_backlog,
-                               expected_sources(session));
+  server::StoreFigures figures(open, store_file(url), session.log(), server::StoreFigures::Memory::store,
+                               record_backlog_history, expected_sources(session));
   const auto write = [&](server::MetricsPage& page) {
     traffic.write(page);
     figures.write(page);
   };
   const auto exporting = observer->start(write);
-  const server::WatchPages pages{{write, [&] { return problem_of(stores, traffic); }}, access};
+  const server::WatchPages pages{{write, [&] { return readiness_problem(stores, traffic); }}, access};
   const LogSink log = session.log();
   const api::Service service{{stores, &appender, figures, !arguments.hide_payloads, audit, api::table_of(session),
                               arguments.max_body, session.transports, destinations, api::store_title(session)},
@@ -169,11 +170,12 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
   own.host = options.address.host;
   own.port = server.port();
   const BackgroundMaintenance maintenance{
-      arguments.maintenance, session.connector(OpenMode::read_write), traits, log, false, rules, arguments.named_rules};
+      arguments.maintenance,       session.connector(OpenMode::read_write), traits, log, false, rules,
+      arguments.rules_set_by_flags};
   session.tell("listening on " + own.to_string());
   if (session.common.json) print_line(R"({"listening":")" + own.to_string() + "\"}");
   finish_output();
-  daemon.attend();
+  daemon.run_until_signal();
 }
 
 int run(const ServeArguments& arguments, const Session& session) {
@@ -182,7 +184,7 @@ int run(const ServeArguments& arguments, const Session& session) {
   if (arguments.create_tables) create_missing_tables(session);
   Daemon daemon{session.log()};
   serve(arguments, session, daemon);
-  daemon.go_on();
+  daemon.reexec_if_reloading();
   return kDone;
 }
 
@@ -220,7 +222,7 @@ Action define_serve(CLI::App& app, Session& session) {
   add_maintenance_options(app, arguments->maintenance);
   app.footer(kServeExamples);
   return [arguments, &app, &session] {
-    arguments->named_rules = named_rules(app);
+    arguments->rules_set_by_flags = rules_set_by_flags(app);
     return run(*arguments, session);
   };
 }

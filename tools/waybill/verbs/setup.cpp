@@ -89,7 +89,7 @@ void require_may_write_file(const std::string& path, bool force) {
     throw ConfigError("'" + path + "' is no plain file; name another with -o FILE");
   if (exists(status) && !force)
     throw ConfigError("'" + path + "' is there already; add --force to replace it, or name another with -o FILE");
-  if (!could_write(path))
+  if (!is_writable_or_creatable(path))
     throw ConfigError("can't write '" + path + "': its folder must be there, and writable for this user");
 }
 
@@ -103,7 +103,7 @@ class SetupJob {
       throw ConfigError(
           "no store is given; use --store URL, such as --store mysql://USER@HOST/DATABASE or --store sqlite:events.db");
     const Url store = session_.store_url();
-    std::vector<RouteOptions> routes = given_routes(options_.to, session_.transports);
+    std::vector<RouteOptions> routes = parse_route_flags(options_.to, session_.transports);
     if (routes.empty())
       throw ConfigError("no destination is given; use --to URL, such as --to kafka://HOST or --to stdout:");
     if (options_.out.empty() || options_.out == "-") throw ConfigError("--out needs the name of a file");
@@ -114,7 +114,7 @@ class SetupJob {
     detect_connector_in_kafka(store);
     findings_.insert(findings_.begin(), choices_.database.findings.begin(), choices_.database.findings.end());
     choose_preset(store);
-    warn_of_variables();
+    warn_about_env_overrides();
     const bool can_work = std::none_of(findings_.begin(), findings_.end(),
                                        [](const Finding& one) { return one.level == Finding::Level::error; });
     if (can_work) write_files();
@@ -128,14 +128,14 @@ class SetupJob {
     DatabaseSurvey& database = choices_.database = survey_database(url, session_.common.table);
     database.url = with_absolute_paths(database.url);
     // The file may be meant for another machine, such as a device.
-    if (store.scheme == "sqlite" && !could_write(store.path))
+    if (store.scheme == "sqlite" && !is_writable_or_creatable(store.path))
       findings_.push_back({Finding::Level::warning, "rights", "this user can't write '" + store.path + "' here",
                            "where `init` runs, its folder must be there, and both writable"});
     if (!database.follows_log) return;
     Url file;
     file.scheme = "sqlite";
     file.path = companion_file_path(options_.out, "-events.db");
-    choices_.store_of_log = with_absolute_paths(file.to_string());
+    choices_.log_target_store_url = with_absolute_paths(file.to_string());
   }
 
   void inspect_destinations(std::vector<RouteOptions> routes) {
@@ -145,7 +145,7 @@ class SetupJob {
       const DestinationSurvey destination = survey_destination(route.url, choices_.database.has_topic, context);
       route.url = with_absolute_paths(destination.url);
       findings_.insert(findings_.end(), destination.findings.begin(), destination.findings.end());
-      for (Finding& finding : weak_security(route.url)) findings_.push_back(std::move(finding));
+      for (Finding& finding : find_security_weaknesses(route.url)) findings_.push_back(std::move(finding));
     }
     arrange_routes(routes, {});
     choices_.routes = std::move(routes);
@@ -200,7 +200,7 @@ class SetupJob {
                            {}});
   }
 
-  void warn_of_variables() {
+  void warn_about_env_overrides() {
     for (const std::string name : {"WAYBILL_STORE", "WAYBILL_TO"})
       if (const char* value = std::getenv(name.c_str()); value != nullptr && *value != '\0')
         findings_.push_back(
@@ -209,8 +209,8 @@ class SetupJob {
 
   void write_files() {
     choices_.env_file = std::filesystem::path{env_path_}.filename().string();
-    const std::string text = setup_text(choices_, secrets_);
-    if (const std::string secrets = secrets_.file_text(); !secrets.empty()) {
+    const std::string text = generate_config_toml(choices_, secrets_);
+    if (const std::string secrets = secrets_.env_file_text(); !secrets.empty()) {
       require_may_write_file(env_path_, options_.force);
       write_new_file(env_path_, secrets, 0600, options_.force);
     }
@@ -283,9 +283,9 @@ Action define_setup(CLI::App& app, Session& session) {
       ->type_name("[PATTERN=]URL");
   add_choice(app, "--preset", options->preset, "NAME", std::string{kPresets},
              "production, or device; default: device for SQLite to MQTT, else production");
-  refuse_shared_settings(
+  ignore_global_settings(
       *app.add_option("-o,--out", options->out, "the file to write")->type_name("FILE")->capture_default_str());
-  refuse_shared_settings(*app.add_flag("--force", options->force,
+  ignore_global_settings(*app.add_flag("--force", options->force,
                                        "overwrite the file of --out, and the file of passwords and tokens beside it"));
   app.footer(kSetupExamples);
   return [options, &session] { return SetupJob{*options, session}.run(); };

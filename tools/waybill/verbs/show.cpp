@@ -54,7 +54,7 @@ std::string outcome_of(const Event& event, IEventRepository& store) {
 }
 
 /// Says why no subscription has a delivery of an event whose route sends nothing.
-std::string why_no_subscription_has(const Event& event) {
+std::string explain_missing_deliveries(const Event& event) {
   if (event.archived)
     return "handed over to the subscriptions, and moved to the archive, which does not tell who got it";
   return "no delivery: its route only hands events over to the subscriptions, and either none wanted it, or those that "
@@ -68,7 +68,7 @@ void print_route_status(const Event& event, std::vector<Explanation> reasons, co
   std::erase_if(reasons, [](const Explanation& one) { return one.destination && one.destination->is_subscription; });
   if (!reasons.empty()) {
     const std::string state = is_dead(event) ? "dead" : std::string{to_string(event.publish_status)};
-    print_line(printable_line(state + ": " + details_of(reasons)));
+    print_line(printable_line(state + ": " + joined_details(reasons)));
     if (const std::string cures = advice_text(reasons, session); !cures.empty())
       print_line("  -> " + printable_line(cures));
     return;
@@ -79,7 +79,7 @@ void print_route_status(const Event& event, std::vector<Explanation> reasons, co
       if (one.state != Delivery::State::delivered)
         missing += (missing.empty() ? "" : ", ") + one.subscription + " (" + std::string{to_string(one.state)} + ")";
   if (handover_of(store, event)) {
-    if (deliveries.empty()) return print_line(why_no_subscription_has(event));
+    if (deliveries.empty()) return print_line(explain_missing_deliveries(event));
     return print_line(missing.empty() ? "succeeded: delivered to " + counted(deliveries.size(), "subscription")
                                       : "not delivered to " + missing);
   }
@@ -116,7 +116,7 @@ void print_columns(const Event& event) {
   }
 }
 
-std::string payload_in_words(const std::string& payload) {
+std::string payload_size_text(const std::string& payload) {
   try {
     if (const auto body = binary_body(payload))
       return counted(body->bytes.size(), "byte") + " of " + body->content_type;
@@ -130,7 +130,7 @@ int run(const ShowOptions& options, const Session& session) {
   const auto repository = session.open(OpenMode::read_only);
   const auto event = repository->find(options.event_no);
   if (!event) {
-    const std::string meant = guess_for_event(options.event_no, *repository, "list");
+    const std::string meant = hint_for_unknown_event(options.event_no, *repository, "list");
     session.complain(
         "show", "no event '" + options.event_no + "' in " + session.store_name() + (meant.empty() ? "" : "; " + meant));
     return kFailed;
@@ -153,7 +153,7 @@ int run(const ShowOptions& options, const Session& session) {
   if (options.payload)
     print_field("event_payload", to_payload_line(*event));
   else
-    print_field("event_payload", payload_in_words(event->event_payload) + ", --payload shows it");
+    print_field("event_payload", payload_size_text(event->event_payload) + ", --payload shows it");
   const std::vector<Attempt> attempts = repository->attempts(event->id);
   if (!attempts.empty()) print_line("\nfailed deliveries");
   for (const Attempt& attempt : attempts) print_line("  " + printable_line(attempt_line(attempt)));

@@ -53,7 +53,7 @@ struct StatsOptions {
 
 /// Returns the routes of --to or --config, with what the last relay has recorded of their destinations.
 std::vector<RouteState> routes_to_count(const StatsOptions& options, const Session& session, IEventQueries& store) {
-  std::vector<RouteState> chosen = states_of(chosen_routes(options.to, session));
+  std::vector<RouteState> chosen = states_of(effective_routes(options.to, session));
   if (chosen.empty()) return chosen;
   const std::vector<RouteState> saved = saved_routes(store).value_or(std::vector<RouteState>{});
   for (RouteState& route : chosen) {
@@ -136,7 +136,7 @@ void print_events(const StoreCounts& counts, const StoreHealth& health, bool is_
   table.print();
 }
 
-std::vector<Finding> log_findings(IEventRepository& store, const Session& session) try {
+std::vector<Finding> log_table_findings(IEventRepository& store, const Session& session) try {
   std::vector<Finding> findings = writer_findings(store);
   for (const Finding& finding : findings)
     session.log()(finding.level == Finding::Level::error ? LogLevel::error : LogLevel::warning,
@@ -155,7 +155,7 @@ void print_stats(const StatsOptions& options, const Session& session) {
   if (!options.since.empty()) request.created_from = resolve_time(options.since, now);
   if (!options.until.empty()) request.created_until = resolve_time(options.until, now);
   // The findings are logged first, because a fault of the table may be why the count fails.
-  std::vector<Finding> findings = log_findings(*store, session);
+  std::vector<Finding> findings = log_table_findings(*store, session);
   StoreCounts counts = count_store(*store, request);
   counts.findings = std::move(findings);
   StoreHealth health =
@@ -197,7 +197,7 @@ void print_daily(const StatsOptions& options, const Session& session) {
   if (!options.type.empty()) request.event_type = options.type;
   if (!options.since.empty()) request.from = day_of(resolve_time(options.since, now));
   if (!options.until.empty()) request.until = std::chrono::ceil<std::chrono::days>(resolve_time(options.until, now));
-  print_days(repository->daily_stats(request), session);
+  print_daily_counts(repository->daily_stats(request), session);
 }
 
 }  // namespace

@@ -43,7 +43,7 @@ struct SubscribeOptions {
 class SubscribeJob {
  public:
   SubscribeJob(const SubscribeOptions& options, const Session& session) : options_(options), session_(session) {
-    warn_of_url(session.log(), options.url);
+    warn_about_risky_url(session.log(), options.url);
     SubscriberOptions wanted;
     wanted.topics = options.topics;
     wanted.state_file = options.state;

@@ -55,56 +55,60 @@ struct SubscriptionFlag {
   const char* type;  ///< The type is nullptr for a flag without a value.
   std::string_view actions;
   const char* help;
-  bool repeats{false};
+  bool is_repeatable{false};
 };
 
-constexpr std::string_view kSaving = "add change";
+constexpr std::string_view kAddAndChangeActions = "add change";
 
 /// A flag that is named like a key of fields.hpp sets that field.
 constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
-    {"to", "URL", kSaving, "where the subscription's events go"},
-    {"topic", "GLOB", kSaving, "subscribe to these topics; repeat for more; default: all", true},
-    {"type", "GLOB", kSaving, "these event types", true},
-    {"channel", "GLOB", kSaving, "these channels", true},
-    {"aggregate-type", "GLOB", kSaving, "these aggregate types", true},
-    {"where", "MEMBER=GLOB", kSaving,
+    {"to", "URL", kAddAndChangeActions, "where the subscription's events go"},
+    {"topic", "GLOB", kAddAndChangeActions, "subscribe to these topics; repeat for more; default: all", true},
+    {"type", "GLOB", kAddAndChangeActions, "these event types", true},
+    {"channel", "GLOB", kAddAndChangeActions, "these channels", true},
+    {"aggregate-type", "GLOB", kAddAndChangeActions, "these aggregate types", true},
+    {"where", "MEMBER=GLOB", kAddAndChangeActions,
      "only events whose payload or headers match, as in payload.customer.tier=gold or headers.tenant=eu-*; all "
      "conditions must hold",
      true},
-    {"fields", "MEMBERS", kSaving, "send only these members of the payload, with commas between them", true},
-    {"template", "TEXT", kSaving, "Mustache template that renders what is sent in place of the payload"},
-    {"template-file", "FILE", kSaving, "as --template, from a file; the file is read now, and its text is stored"},
-    {"header", "'NAME: VALUE'", kSaving,
+    {"fields", "MEMBERS", kAddAndChangeActions, "send only these members of the payload, with commas between them",
+     true},
+    {"template", "TEXT", kAddAndChangeActions, "Mustache template that renders what is sent in place of the payload"},
+    {"template-file", "FILE", kAddAndChangeActions,
+     "as --template, from a file; the file is read now, and its text is stored"},
+    {"header", "'NAME: VALUE'", kAddAndChangeActions,
      "sent with each request; repeat for more. 'NAME: ***' keeps the value that is stored for NAME", true},
-    {"header-file", "FILE", kSaving,
+    {"header-file", "FILE", kAddAndChangeActions,
      "as --header, one on each line of a file; the file is read now, and its headers are stored"},
-    {"bearer-token", "TOKEN", kSaving, "sent as Authorization: Bearer TOKEN"},
-    {"token-file", "FILE", kSaving, "as --bearer-token, from a file; the file is read now, and its token is stored"},
-    {"retry", "POLICY", kSaving, "the delays between the attempts at a delivery, written as for `relay --retry`"},
-    {"attempts", "N", kSaving,
+    {"bearer-token", "TOKEN", kAddAndChangeActions, "sent as Authorization: Bearer TOKEN"},
+    {"token-file", "FILE", kAddAndChangeActions,
+     "as --bearer-token, from a file; the file is read now, and its token is stored"},
+    {"retry", "POLICY", kAddAndChangeActions,
+     "the delays between the attempts at a delivery, written as for `relay --retry`"},
+    {"attempts", "N", kAddAndChangeActions,
      "the number of failed attempts after which a delivery is dead; default: those of the retry policy, else 12 for a "
      "webhook, else the event's "
      "max_retry_count"},
-    {"rate", "RATE", kSaving, "the rate limit in events, such as 100/s or 600/m"},
-    {"breaker", "FIRST,LONGEST", kSaving,
+    {"rate", "RATE", kAddAndChangeActions, "the rate limit in events, such as 100/s or 600/m"},
+    {"breaker", "FIRST,LONGEST", kAddAndChangeActions,
      "the circuit breaker's first and longest pause while the destination is down, such as 1s,30s"},
-    {"deadline", "DURATION", kSaving, "time limit for delivering one batch"},
-    {"order", "ORDER:{none,aggregate}", kSaving,
+    {"deadline", "DURATION", kAddAndChangeActions, "time limit for delivering one batch"},
+    {"order", "ORDER:{none,aggregate}", kAddAndChangeActions,
      "none, or aggregate: deliver the events of each aggregate in order; default: the relay's --order"},
-    {"dead-head", "RULE:{block,skip}", kSaving,
+    {"dead-head", "RULE:{block,skip}", kAddAndChangeActions,
      "with --order aggregate: whether later deliveries of the aggregate wait behind a dead delivery"},
-    {"on-dead", "RULE:{keep,cancel}", kSaving, "what becomes of a dead delivery; default: keep"},
-    {"max-age", "DURATION", kSaving,
+    {"on-dead", "RULE:{keep,cancel}", kAddAndChangeActions, "what becomes of a dead delivery; default: keep"},
+    {"max-age", "DURATION", kAddAndChangeActions,
      "cancel a delivery, even a dead one, that is still unfinished at this age, counted from when it was queued or, if "
      "later, from its scheduled time; default: never"},
-    {"pause-after", "DURATION", kSaving,
+    {"pause-after", "DURATION", kAddAndChangeActions,
      "pause a destination that has been down this long, until it is back; default: never"},
     {"from", "START", "add",
      "where the subscription begins: now (the default), start (the oldest event kept), or a time"},
     {"unset", "FIELD", "change", "restores a setting's default; `--unset rate` undoes --rate", true},
     {"secret-file", "FILE", "add change rotate",
      "sign webhook requests with the secret (whsec_...) in this file, instead of a generated one"},
-    {"no-secret", nullptr, kSaving, "do not sign webhook requests"},
+    {"no-secret", nullptr, kAddAndChangeActions, "do not sign webhook requests"},
     {"search", "TEXT", "list", "only those that have this text in their name, URL or filter"},
     {"limit", "N", "list",
      "at most N subscriptions; default: all. --json sorts by name unless --search, --limit or --offset is given"},
@@ -139,7 +143,7 @@ class SubscriptionsJob {
   int run();
 
  private:
-  using Saved = SubscriptionManager::Saved;
+  using SaveResult = SubscriptionManager::SaveResult;
 
   [[nodiscard]] const std::string* flag(const std::string& name) const {
     const auto found = options_.given.find(name);
@@ -147,12 +151,12 @@ class SubscriptionsJob {
   }
   [[nodiscard]] nlohmann::json fields() const;
   [[nodiscard]] SubscriptionManager::Secret secret() const;
-  [[nodiscard]] std::size_t number(const std::string& name) const;
+  [[nodiscard]] std::size_t count_flag_value(const std::string& name) const;
   int list();
   int test();
   int change();
   int rotate();
-  int report(const Saved& saved, const std::string& sentence);
+  int report(const SaveResult& saved, const std::string& sentence);
 
   const SubscriptionsOptions& options_;
   const Session& session_;
@@ -202,7 +206,7 @@ SubscriptionManager::Secret SubscriptionsJob::secret() const {
   return text;
 }
 
-std::size_t SubscriptionsJob::number(const std::string& name) const {
+std::size_t SubscriptionsJob::count_flag_value(const std::string& name) const {
   std::size_t value = 0;
   if (const std::string* text = flag(name))
     if (const std::string problem = read_count(*text, {0, SIZE_MAX}, value); !problem.empty())
@@ -211,8 +215,8 @@ std::size_t SubscriptionsJob::number(const std::string& name) const {
 }
 
 int SubscriptionsJob::list() {
-  const SubscriptionListing listing{flag("search") != nullptr ? *flag("search") : "", number("offset"),
-                                    number("limit")};
+  const SubscriptionListing listing{flag("search") != nullptr ? *flag("search") : "", count_flag_value("offset"),
+                                    count_flag_value("limit")};
   if (!options_.name.empty()) (void)subscription_named(*store_, options_.name);
   std::vector<SubscriptionStats> all = Subscriptions{*store_}.stats();
   std::erase_if(all, [&](const auto& one) { return !options_.name.empty() && one.subscription.name != options_.name; });
@@ -238,14 +242,14 @@ int SubscriptionsJob::list() {
 
 int SubscriptionsJob::test() {
   const std::string* payload = flag("payload");
-  const SampleResult result =
-      send_sample(subscription_named(*store_, options_.name), payload != nullptr ? *payload : kSamplePayload,
-                  session_.transports, allowed_);
+  const TestDeliveryResult result =
+      send_test_event(subscription_named(*store_, options_.name), payload != nullptr ? *payload : kTestEventPayload,
+                      session_.transports, allowed_);
   if (session_.common.json) {
-    print_json_line(json_text(sample_json(result)));
+    print_json_line(json_text(test_delivery_json(result)));
   } else {
-    for (const std::string& line : result.exchange) print_line(safe_text(line));
-    print_line(safe_text(result.event_no + ": " + sample_verdict(result)));
+    for (const std::string& line : result.http_transcript) print_line(safe_text(line));
+    print_line(safe_text(result.event_no + ": " + test_delivery_summary(result)));
   }
   return result.outcome.kind == Outcome::Kind::delivered ? kDone : kFailed;
 }
@@ -253,7 +257,7 @@ int SubscriptionsJob::test() {
 int SubscriptionsJob::change() {
   const nlohmann::json given = fields();
   const nlohmann::ordered_json before = subscription_fields(subscription_named(*store_, options_.name), false);
-  const Saved saved = manager_.change(options_.name, given, secret());
+  const SaveResult saved = manager_.change(options_.name, given, secret());
   const nlohmann::ordered_json after = subscription_fields(saved.subscription, false);
   for (const char* key : {"header", "bearer_token"})
     if (!given.contains(key) && !before[key].empty() && after[key].empty())
@@ -265,7 +269,7 @@ int SubscriptionsJob::change() {
 
 int SubscriptionsJob::rotate() {
   const std::string* text = flag("overlap");
-  const Saved saved = manager_.rotate(
+  const SaveResult saved = manager_.rotate(
       options_.name, parse_secret_overlap(text != nullptr ? std::optional{*text} : std::nullopt), secret());
   const Subscription& rotated = saved.subscription;
   if (rotated.old_secret.empty()) return report(saved, "has a new secret, and no other signs");
@@ -273,7 +277,7 @@ int SubscriptionsJob::rotate() {
                 "has a new secret; the old one signs too until " + format_short(rotated.old_secret_until) + " UTC");
 }
 
-int SubscriptionsJob::report(const Saved& saved, const std::string& sentence) {
+int SubscriptionsJob::report(const SaveResult& saved, const std::string& sentence) {
   const std::string glob = flag("to") != nullptr ? glob_for_destination(saved.subscription.to) : "";
   if (session_.common.json) {
     nlohmann::ordered_json object = subscription_json(saved.subscription, nullptr, store_->now(), true);
@@ -298,15 +302,15 @@ int SubscriptionsJob::run() {
   if (action == "add") return report(manager_.add(fields(), secret()), "is added");
   if (action == "change") return change();
   if (action == "pause") {
-    const Saved saved =
+    const SaveResult saved =
         manager_.apply(name, {.by = operator_name(), .reason = flag("reason") != nullptr ? *flag("reason") : ""});
     return report(saved, saved.changed ? "is paused" : "was paused already");
   }
   if (action == "resume") {
-    const Saved saved = manager_.apply(name, {.kind = DestinationCommand::Kind::resume, .by = operator_name()});
+    const SaveResult saved = manager_.apply(name, {.kind = DestinationCommand::Kind::resume, .by = operator_name()});
     return report(saved, saved.changed ? "is resumed" : "was not paused");
   }
-  const Saved saved = manager_.remove(name);
+  const SaveResult saved = manager_.remove(name);
   return report(saved, saved.subscription.configured
                            ? "is removed; a relay that still has it in its configuration adds it anew"
                            : "is removed");
@@ -324,7 +328,7 @@ void require_flags_valid_for_action(const SubscriptionsOptions& options) {
     const std::string name = "--" + given->first;
     if (flag.actions.find(action) == std::string_view::npos)
       throw ConfigError(name + " is not for " + action + ", but for: " + std::string{flag.actions});
-    if (given->second.size() > 1 && !flag.repeats) throw ConfigError(name + " is given twice");
+    if (given->second.size() > 1 && !flag.is_repeatable) throw ConfigError(name + " is given twice");
     // Otherwise `--topic "$UNSET"` would send it every event.
     if (std::find(given->second.begin(), given->second.end(), "") != given->second.end())
       throw ConfigError(name + " must not be empty");
@@ -335,7 +339,7 @@ void require_flags_valid_for_action(const SubscriptionsOptions& options) {
 void limit_help_to_action(CLI::App& app, const std::string& action) {
   app.name(app.get_name() + " " + action);
   app.get_option("ACTION")->group("");
-  if (action != "test" && kSaving.find(action) == std::string_view::npos)
+  if (action != "test" && kAddAndChangeActions.find(action) == std::string_view::npos)
     app.get_option("--allow-destination")->group("");
   for (const SubscriptionFlag& flag : kSubscriptionFlags) {
     const bool is_its = flag.actions.find(action) != std::string_view::npos;
@@ -369,11 +373,12 @@ Action define_subscriptions(CLI::App& app, Session& session) {
     const std::string name = std::string{"--"} + flag.name;
     CLI::Option* option =
         flag.type == nullptr ? app.add_flag(name)->disable_flag_override() : app.add_option(name)->type_name(flag.type);
-    if (flag.actions == kSaving)
+    if (flag.actions == kAddAndChangeActions)
       option->description(flag.help)->group("For add and change");
     else
       option->description(with_character_replaced(std::string{flag.actions}, ' ', '/') + ": " + flag.help);
-    option->multi_option_policy(flag.repeats ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);
+    option->multi_option_policy(flag.is_repeatable ? CLI::MultiOptionPolicy::TakeAll
+                                                   : CLI::MultiOptionPolicy::TakeLast);
   }
   // The callback runs before the environment and the file are read, so that WAYBILL_TO can't redirect a `change
   // --topic`.

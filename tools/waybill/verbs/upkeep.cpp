@@ -39,7 +39,7 @@ Examples:
   waybill purge --store sqlite:events.db --older-than 30d
   waybill purge --store sqlite:events.db --before 2026-11-01T00:00:00Z)";
 
-struct UpkeepOptions {
+struct MaintenanceVerbOptions {
   Duration older_than{0};
   std::string before;
   std::size_t batch{1000};
@@ -50,7 +50,7 @@ struct UpkeepOptions {
 
 struct MaintenanceVerb {
   const char* verb;
-  const char* done;
+  const char* past_participle;
   Removal removal;
   std::size_t (IEventUpkeep::*work)(Timestamp before, std::size_t limit);
 };
@@ -60,13 +60,13 @@ constexpr MaintenanceVerb kPurge{"purge", "purged", Removal::purge, &IEventUpkee
 
 int print_dry_run_count(const MaintenanceVerb& upkeep, IStoreMaintenance* care, Timestamp before,
                         const Session& session) {
-  if (care == nullptr) throw ConfigError("--dry-run needs a SQLite or MySQL store");
+  if (care == nullptr) throw ConfigError("--dry-run needs a SQLite, MySQL or PostgreSQL store");
   const std::size_t count = care->count_due(upkeep.removal, before, SIZE_MAX);
   if (session.common.json)
-    print_line(object_text({{upkeep.done, count}, {"before", before}, {"dry_run", true}}));
+    print_line(object_text({{upkeep.past_participle, count}, {"before", before}, {"dry_run", true}}));
   else
-    print_line(counted(count, "event") + " would be " + upkeep.done + ", finished before " + format_short(before) +
-               " UTC");
+    print_line(counted(count, "event") + " would be " + upkeep.past_participle + ", finished before " +
+               format_short(before) + " UTC");
   return kDone;
 }
 
@@ -78,7 +78,7 @@ std::string conflicting_retention_rule(const MaintenanceVerb& upkeep, Timestamp 
   return keeps ? name + "=" + age : "";
 }
 
-int run(const MaintenanceVerb& upkeep, const UpkeepOptions& options, const Session& session) {
+int run(const MaintenanceVerb& upkeep, const MaintenanceVerbOptions& options, const Session& session) {
   if (options.older_than_given == !options.before.empty())
     throw ConfigError(std::string{"give the age of the events to "} + upkeep.verb +
                       " with either --older-than DURATION, such as 7d, or --before TIME");
@@ -89,8 +89,8 @@ int run(const MaintenanceVerb& upkeep, const UpkeepOptions& options, const Sessi
   // retention rule. If the rule changes during the run and conflicts with that age, the run stops.
   const std::string overridden = conflicting_retention_rule(upkeep, before, *repository);
   if (!overridden.empty())
-    session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.done + " that the store's rule " +
-                                         overridden + " would keep");
+    session.log()(LogLevel::warning, "with " + text + ", events are " + upkeep.past_participle +
+                                         " that the store's rule " + overridden + " would keep");
   if (options.dry_run) return print_dry_run_count(upkeep, repository->care(), before, session);
   std::optional<std::size_t> expired;
   if constexpr (kWithSubscriptions) expired = expire_deliveries(*repository);
@@ -99,26 +99,26 @@ int run(const MaintenanceVerb& upkeep, const UpkeepOptions& options, const Sessi
   const auto step = [&] {
     if (const std::string rule = conflicting_retention_rule(upkeep, before, *repository);
         !rule.empty() && rule != overridden)
-      throw std::runtime_error("stopped with " + counted(total, "event") + " " + upkeep.done +
+      throw std::runtime_error("stopped with " + counted(total, "event") + " " + upkeep.past_participle +
                                ", because the store's rule has changed to " + rule);
     return ((*repository).*upkeep.work)(before, options.batch);
   };
   while (const std::size_t count = step()) {
     total += count;
-    if (progress) std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", upkeep.verb, total, upkeep.done);
+    if (progress) std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", upkeep.verb, total, upkeep.past_participle);
     if (options.pause > Duration{0}) std::this_thread::sleep_for(options.pause);  // leaves room for the relays
   }
   const std::string answer =
-      object_text({{upkeep.done, total}, {"before", before}, {"expired", expired, expired.has_value()}});
-  std::string line = counted(total, "event") + " " + upkeep.done;
+      object_text({{upkeep.past_participle, total}, {"before", before}, {"expired", expired, expired.has_value()}});
+  std::string line = counted(total, "event") + " " + upkeep.past_participle;
   if (expired > 0U)
     line += ", " + std::to_string(*expired) + (expired == 1U ? " delivery" : " deliveries") + " expired";
   print_line(session.common.json ? answer : line);
   return kDone;
 }
 
-Action define(CLI::App& app, Session& session, const MaintenanceVerb& upkeep, const char* examples) {
-  const auto options = std::make_shared<UpkeepOptions>();
+Action define_maintenance_verb(CLI::App& app, Session& session, const MaintenanceVerb& upkeep, const char* examples) {
+  const auto options = std::make_shared<MaintenanceVerbOptions>();
   CLI::Option* older_than =
       add_duration(app, "--older-than", options->older_than,
                    "take finished events last changed longer ago than this; give either this flag or --before")
@@ -137,8 +137,12 @@ Action define(CLI::App& app, Session& session, const MaintenanceVerb& upkeep, co
 
 }  // namespace
 
-Action define_archive(CLI::App& app, Session& session) { return define(app, session, kArchive, kArchiveExamples); }
+Action define_archive(CLI::App& app, Session& session) {
+  return define_maintenance_verb(app, session, kArchive, kArchiveExamples);
+}
 
-Action define_purge(CLI::App& app, Session& session) { return define(app, session, kPurge, kPurgeExamples); }
+Action define_purge(CLI::App& app, Session& session) {
+  return define_maintenance_verb(app, session, kPurge, kPurgeExamples);
+}
 
 }  // namespace waybill::cli

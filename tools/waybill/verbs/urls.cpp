@@ -69,7 +69,7 @@ void print_json(const char* kind, const FactoryRegistry<Interface>& registry) {
 }
 
 /// To be listed, not opened.
-TransportRegistry sources_of_consume() {
+TransportRegistry source_url_registry() {
   TransportRegistry sources{"source"};
   for (const brokers::Broker* broker : brokers::builtin_brokers()) {
     if (broker->consumer.connect == nullptr) continue;
@@ -79,7 +79,7 @@ TransportRegistry sources_of_consume() {
                          "messages from " + std::string{broker->name},
                          brokers::options_of(*broker, brokers::Role::consumer)});
   }
-  if constexpr (kWithLog) {
+  if constexpr (kWithChangeLog) {
     const FactoryRegistry<IChangeLog> logs = builtin_logs();
     for (const auto& [scheme, entry] : logs.entries())
       sources.add(scheme, {{}, entry.usage, entry.help, entry.options});
@@ -100,7 +100,7 @@ Action define_urls(CLI::App& app, Session& session) {
     } else {
       print_text("Stores (--store URL)", session.stores);
       print_text("\nTransports (relay --to [PATTERN=]URL)", session.transports);
-      print_text("\nSources (consume URL)", sources_of_consume());
+      print_text("\nSources (consume URL)", source_url_registry());
     }
     return static_cast<int>(kDone);
   };

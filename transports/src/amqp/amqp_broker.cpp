@@ -15,8 +15,8 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr OptionSpec kAmqpSasl{"sasl", OptionType::choice, "plain",
-                               "log in with the URL's user, or with the client's certificate", "plain|external"};
+constexpr OptionSpec kAmqpSaslOption{"sasl", OptionType::choice, "plain",
+                                     "log in with the URL's user, or with the client's certificate", "plain|external"};
 constexpr std::array<OptionSpec, 4> kAmqpProducerOptions{{
     {"exchange", OptionType::text, "{topic}",
      "the exchange to publish to; empty: the default exchange, where the routing key names a queue"},
@@ -24,18 +24,18 @@ constexpr std::array<OptionSpec, 4> kAmqpProducerOptions{{
     {"no_subscriber", OptionType::choice, "wait",
      "when no queue takes a message: count it as delivered, or keep the event waiting until a queue does",
      "deliver|wait"},
-    kAmqpSasl,
+    kAmqpSaslOption,
 }};
 constexpr std::array<OptionSpec, 3> kAmqpConsumerOptions{{
     {"queue", OptionType::text, "", "the queue to consume; it must exist"},
     {"from", OptionType::choice, "earliest", "where to start in a RabbitMQ stream that this store has not read before",
      "earliest|latest"},
-    kAmqpSasl,
+    kAmqpSaslOption,
 }};
-constexpr std::size_t kAmqpShortString = 255;
+constexpr std::size_t kAmqpMaxShortStringBytes = 255;
 /// How long a `connection.blocked` notice (a memory or disk alarm) is trusted. There must be a limit, because without
 /// heartbeats a server that dies during an alarm looks as if the alarm went on.
-constexpr std::chrono::minutes kAlarmTrustedFor{2};
+constexpr std::chrono::minutes kBlockedNoticeLifetime{2};
 
 /// RabbitMQ writes these into a message, and its clients and plugins act on them. Those that a publisher is meant to
 /// set, such as `x-delay`, are not among them.
@@ -50,12 +50,12 @@ bool is_reserved_by_rabbitmq(std::string_view name) {
 std::string amqp_limit_violation(const Message& message, std::size_t frame_bytes) {
   std::size_t longest =
       std::max({message.topic.size(), message.routing_key.size(), message.id.size(), message.content_type.size()});
-  std::size_t bytes = 4 * kAmqpShortString;
+  std::size_t bytes = 4 * kAmqpMaxShortStringBytes;
   for (const auto& [name, value] : message.headers) {
     longest = std::max(longest, name.size());
     bytes += 6 + name.size() + value.size();
   }
-  if (longest > kAmqpShortString)
+  if (longest > kAmqpMaxShortStringBytes)
     return "exchange, routing key, number, content type and headers' names take 255 bytes each";
   return bytes > frame_bytes ? "its headers are too large for a frame; mode=structured can carry them" : "";
 }
@@ -66,46 +66,46 @@ class AmqpProducer final : public IProducer {
   AmqpProducer(const Settings& settings, const Host& host)
       : connection_(settings, host, 0),
         watchdog_(api_.amqp_get_sockfd(connection_.state()), settings.timeout),
-        mandatory_(settings.options.text("no_subscriber") == "wait") {}
+        publishes_mandatory_(settings.options.text("no_subscriber") == "wait") {}
 
   ~AmqpProducer() override {
     const linger discard{1, 0};  // Drop unsent bytes, which must not arrive after the message is resent.
     if (std::all_of(channels_.begin(), channels_.end(), [](const Channel& one) { return one.pending.empty(); }))
-      connection_.leave();
+      connection_.close_gracefully();
     else
       ::setsockopt(api_.amqp_get_sockfd(connection_.state()), SOL_SOCKET, SO_LINGER, &discard, sizeof discard);
   }
 
   // A failure is left to collect(), which first reads what the broker has said.
   void send(std::size_t tag, const Message& message) override {
-    if (!failure_.empty()) return;
+    if (!connection_error_.empty()) return;
     const auto frame_bytes = static_cast<std::size_t>(api_.amqp_get_frame_max(connection_.state()));
     if (std::string why = amqp_limit_violation(message, frame_bytes); !why.empty())
       return ready_receipts_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
     try {
       Channel& channel = channel_for(message.topic);
-      channel.pending[++channel.published] = {tag, &message};
+      channel.pending[++channel.last_delivery_tag] = {tag, &message};
       publish(channel.number, message);
     } catch (const TransportError& error) {
-      failure_ = error.what();
+      connection_error_ = error.what();
     }
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     try {
-      if (!ready_receipts_.empty() || !failure_.empty()) wait = {};
+      if (!ready_receipts_.empty() || !connection_error_.empty()) wait = {};
       while (const auto frame = connection_.next_frame(std::exchange(wait, {}))) handle_frame(*frame);
     } catch (const TransportError& error) {
-      failure_ = error.what();
+      connection_error_ = error.what();
     }
     receipts.insert(receipts.end(), ready_receipts_.begin(), ready_receipts_.end());
     ready_receipts_.clear();
-    if (!failure_.empty()) throw TransportError(blocked_reason_.empty() ? failure_ : blocked_reason_);
+    if (!connection_error_.empty()) throw TransportError(blocked_reason_.empty() ? connection_error_ : blocked_reason_);
   }
 
   [[nodiscard]] std::string trouble() const override { return blocked_reason_; }
   [[nodiscard]] Hold hold() const override {
-    return blocked_reason_.empty() || alarm_validity_.over() ? Hold::none : Hold::stall;
+    return blocked_reason_.empty() || blocked_notice_expiry_.has_expired() ? Hold::none : Hold::stall;
   }
 
  private:
@@ -114,8 +114,8 @@ class AmqpProducer final : public IProducer {
     amqp_channel_t number{0};
     std::string exchange{};
     bool open{false};
-    std::uint64_t published{0};
-    std::map<std::uint64_t, Unconfirmed> pending{};  ///< by delivery tag
+    std::uint64_t last_delivery_tag{0};
+    std::map<std::uint64_t, UnconfirmedMessage> pending{};  ///< by delivery tag
   };
 
   Channel& channel_for(const std::string& exchange) {
@@ -128,8 +128,8 @@ class AmqpProducer final : public IProducer {
     Channel& channel = found == channels_.end() ? channels_.back() : *found;  // The last is shared if all are taken.
     channel.exchange = exchange;
     if (!std::exchange(channel.open, true)) {
-      connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel.number));
-      connection_.require_answer(api_.amqp_confirm_select(connection_.state(), channel.number));
+      connection_.require_rpc_reply(api_.amqp_channel_open(connection_.state(), channel.number));
+      connection_.require_rpc_reply(api_.amqp_confirm_select(connection_.state(), channel.number));
     }
     return channel;
   }
@@ -138,28 +138,30 @@ class AmqpProducer final : public IProducer {
     headers_.clear();
     for (const auto& [name, value] : message.headers)
       if (!is_reserved_by_rabbitmq(name))
-        headers_.push_back({amqp_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(value)}}});
+        headers_.push_back({amqp_bytes_view(name), {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_bytes_view(value)}}});
     amqp_basic_properties_t properties{};
     properties._flags = AMQP_BASIC_CONTENT_TYPE_FLAG | AMQP_BASIC_HEADERS_FLAG | AMQP_BASIC_DELIVERY_MODE_FLAG |
                         AMQP_BASIC_MESSAGE_ID_FLAG | AMQP_BASIC_TYPE_FLAG;
-    properties.content_type = amqp_view(message.content_type);
+    properties.content_type = amqp_bytes_view(message.content_type);
     properties.headers = {static_cast<int>(headers_.size()), headers_.data()};
     properties.delivery_mode = AMQP_DELIVERY_PERSISTENT;
-    properties.message_id = amqp_view(message.id);
+    properties.message_id = amqp_bytes_view(message.id);
     // A long type is still whole among the attributes.
-    properties.type = amqp_view(whole_characters(std::string_view{message.type}.substr(0, kAmqpShortString)));
-    connection_.require(watchdog_.watch([&] {
-      return api_.amqp_basic_publish(connection_.state(), channel, amqp_view(message.topic),
-                                     amqp_view(message.routing_key), mandatory_ ? 1 : 0, /*immediate=*/0, &properties,
-                                     amqp_view(message.body));
+    properties.type =
+        amqp_bytes_view(whole_characters(std::string_view{message.type}.substr(0, kAmqpMaxShortStringBytes)));
+    connection_.throw_on_error(watchdog_.call_with_timeout([&] {
+      return api_.amqp_basic_publish(connection_.state(), channel, amqp_bytes_view(message.topic),
+                                     amqp_bytes_view(message.routing_key), publishes_mandatory_ ? 1 : 0,
+                                     /*immediate=*/0, &properties, amqp_bytes_view(message.body));
     }));
   }
 
   void handle_frame(const amqp_frame_t& frame) {
     const amqp_method_t method = frame.frame_type == AMQP_FRAME_METHOD ? frame.payload.method : amqp_method_t{};
     if (method.id == AMQP_CONNECTION_BLOCKED_METHOD) {
-      blocked_reason_ = "publishers are blocked: " + amqp_text(amqp_fields<amqp_connection_blocked_t>(method).reason);
-      alarm_validity_ = Countdown{kAlarmTrustedFor};
+      blocked_reason_ =
+          "publishers are blocked: " + amqp_text(amqp_decoded_method<amqp_connection_blocked_t>(method).reason);
+      blocked_notice_expiry_ = Countdown{kBlockedNoticeLifetime};
     }
     if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_reason_.clear();
     if (frame.channel == 0 || frame.channel > channels_.size()) return;
@@ -167,14 +169,14 @@ class AmqpProducer final : public IProducer {
     if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS)
       handle_return(channel, *static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
     else if (method.id == AMQP_BASIC_ACK_METHOD)
-      handle_confirm(channel, amqp_fields<amqp_basic_ack_t>(method), true);
+      handle_confirm(channel, amqp_decoded_method<amqp_basic_ack_t>(method), true);
     else if (method.id == AMQP_BASIC_NACK_METHOD)
-      handle_confirm(channel, amqp_fields<amqp_basic_nack_t>(method), false);
+      handle_confirm(channel, amqp_decoded_method<amqp_basic_nack_t>(method), false);
     else if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
-      handle_channel_close(channel, amqp_fields<amqp_channel_close_t>(method));
+      handle_channel_close(channel, amqp_decoded_method<amqp_channel_close_t>(method));
   }
 
-  static Receipt no_topic_receipt(const Unconfirmed& sent, const std::string& why) {
+  static Receipt no_topic_receipt(const UnconfirmedMessage& sent, const std::string& why) {
     return {sent.tag, Receipt::Kind::no_topic,
             "exchange '" + sent.message->topic + "', routing key '" + sent.message->routing_key + "': " + why};
   }
@@ -217,7 +219,7 @@ class AmqpProducer final : public IProducer {
       ready_receipts_.push_back({one.second.tag, names_some && !is_named(one) ? Receipt::Kind::again : blame, why});
     channel = Channel{channel.number};
     amqp_channel_close_ok_t answer{};
-    connection_.require(watchdog_.watch([&] {
+    connection_.throw_on_error(watchdog_.call_with_timeout([&] {
       return api_.amqp_send_method(connection_.state(), channel.number, AMQP_CHANNEL_CLOSE_OK_METHOD, &answer);
     }));
   }
@@ -225,18 +227,18 @@ class AmqpProducer final : public IProducer {
   const RabbitApi& api_{librabbitmq()};
   AmqpConnection connection_;
   SocketWatchdog watchdog_;
-  bool mandatory_;
+  bool publishes_mandatory_;
   std::deque<Channel> channels_;
   std::vector<amqp_table_entry_t> headers_;
   std::vector<Receipt> ready_receipts_;
   std::string blocked_reason_;
-  Countdown alarm_validity_{Duration{0}};
-  std::string failure_;
+  Countdown blocked_notice_expiry_{Duration{0}};
+  std::string connection_error_;
 };
 
 void check_amqp(const Settings& settings) {
   static_cast<void>(librabbitmq());
-  if (settings.path.find('{') != std::string::npos || settings.path.size() > kAmqpShortString)
+  if (settings.path.find('{') != std::string::npos || settings.path.size() > kAmqpMaxShortStringBytes)
     throw ConfigError("amqp: the path names the virtual host; write amqp://HOST/VHOST?exchange={topic}");
   if (settings.options.text("sasl") != "external") return;
   if (settings.tls.cert_file.empty())
@@ -248,7 +250,8 @@ void check_amqp(const Settings& settings) {
 
 void check_amqp_consumer(const Settings& settings) {
   check_amqp(settings);
-  if (const std::string& queue = settings.options.text("queue"); queue.empty() || queue.size() > kAmqpShortString)
+  if (const std::string& queue = settings.options.text("queue");
+      queue.empty() || queue.size() > kAmqpMaxShortStringBytes)
     throw ConfigError("amqp: name the queue; write amqp://HOST/VHOST?queue=NAME");
 }
 
@@ -264,7 +267,8 @@ const Broker& amqp_broker() {
       .binding = {"cloudEvents_"},
       .topic_option = "exchange",
       .routing_key_option = "routing_key",
-      .producer = {"[USER@]HOST:PORT/VHOST", kAmqpProducerOptions, connect_to_any<IProducer, AmqpProducer>, check_amqp},
+      .producer = {"[USER@]HOST:PORT/VHOST", kAmqpProducerOptions, connect_to_any_host<IProducer, AmqpProducer>,
+                   check_amqp},
       .consumer = {"[USER@]HOST:PORT/VHOST?queue=NAME", kAmqpConsumerOptions, connect_amqp_consumer,
                    check_amqp_consumer},
   };

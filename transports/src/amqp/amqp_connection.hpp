@@ -62,14 +62,14 @@ struct RabbitApi {
 [[nodiscard]] const RabbitApi& librabbitmq();
 
 /// The cast is safe because the library only reads these bytes.
-[[nodiscard]] inline amqp_bytes_t amqp_view(std::string_view text) {
+[[nodiscard]] inline amqp_bytes_t amqp_bytes_view(std::string_view text) {
   return {text.size(), const_cast<char*>(text.data())};
 }
 [[nodiscard]] inline std::string amqp_text(amqp_bytes_t bytes) {
   return bytes.len == 0 ? std::string{} : std::string{static_cast<const char*>(bytes.bytes), bytes.len};
 }
 template <class Method>
-[[nodiscard]] const Method& amqp_fields(const amqp_method_t& method) {
+[[nodiscard]] const Method& amqp_decoded_method(const amqp_method_t& method) {
   return *static_cast<const Method*>(method.decoded);
 }
 
@@ -84,17 +84,17 @@ class AmqpConnection {
   [[nodiscard]] std::optional<amqp_frame_t> next_frame(Duration wait);
   void close_channel(amqp_channel_t channel);
   /// Closes the connection in order, and waits a moment for the answer.
-  void leave() noexcept;
+  void close_gracefully() noexcept;
 
   /// Throws unless the library's status is success.
-  void require(int status, const char* doing = "the connection is lost") const;
+  void throw_on_error(int status, const char* doing = "the connection is lost") const;
   /// Does the same for the answer to a request, which is null if the request failed.
-  void require_answer(const void* answer) const;
+  void require_rpc_reply(const void* answer) const;
 
  private:
-  [[nodiscard]] amqp_socket_t* secure_socket(const Tls& tls, const Host& host) const;
+  [[nodiscard]] amqp_socket_t* new_tls_socket(const Tls& tls, const Host& host) const;
   void log_in(const Settings& settings, int heartbeat);
-  void require(const amqp_rpc_reply_t& reply, const char* doing) const;
+  void throw_on_error(const amqp_rpc_reply_t& reply, const char* doing) const;
 
   const RabbitApi& api_{librabbitmq()};
   std::unique_ptr<amqp_connection_state_t_, int (*)(amqp_connection_state_t)> state_{api_.amqp_new_connection(),

@@ -36,43 +36,45 @@ std::optional<std::string> amqp_value_text(const amqp_field_value_t& field) {
   }
 }
 
-amqp_field_value_t amqp_stream_offset(AmqpPlace::Start start) {
-  using Kind = AmqpPlace::Start::Kind;
-  if (start.kind == Kind::time) return {AMQP_FIELD_KIND_TIMESTAMP, {.u64 = start.number}};
-  if (start.kind == Kind::offset) return {AMQP_FIELD_KIND_I64, {.i64 = static_cast<std::int64_t>(start.number)}};
-  return {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_view(start.kind == Kind::first ? "first" : "last")}};
+amqp_field_value_t amqp_stream_offset(AmqpReadPosition::StreamStart start) {
+  using Kind = AmqpReadPosition::StreamStart::Kind;
+  if (start.kind == Kind::time) return {AMQP_FIELD_KIND_TIMESTAMP, {.u64 = start.offset_or_unix_seconds}};
+  if (start.kind == Kind::offset)
+    return {AMQP_FIELD_KIND_I64, {.i64 = static_cast<std::int64_t>(start.offset_or_unix_seconds)}};
+  return {AMQP_FIELD_KIND_UTF8, {.bytes = amqp_bytes_view(start.kind == Kind::first ? "first" : "last")}};
 }
 
 // Receives messages from one queue. Each type of queue needs its own care. A quorum queue drops a message that was
 // delivered too often, so no more is prefetched than the caller has room to store. A stream keeps no position for its
-// readers, so AmqpPlace finds it again after each reconnect.
+// readers, so AmqpReadPosition finds it again after each reconnect.
 //
 // The consumer subscribes in receive() and not in its constructor, because only there does it know the caller's room,
 // and can report what it finds out.
 class AmqpConsumer final : public IConsumer {
  public:
   AmqpConsumer(const Settings& settings, const Host& host)
-      : settings_(settings), connection_(settings, host, kHeartbeat), read_position_(settings) {}
-  ~AmqpConsumer() override { connection_.leave(); }
+      : settings_(settings), connection_(settings, host, kHeartbeatSeconds), read_position_(settings) {}
+  ~AmqpConsumer() override { connection_.close_gracefully(); }
 
   std::vector<Message> receive(Duration wait) override {
     unacknowledged_.clear();
-    if (slow_caller_timer_.over()) read_position_.fall_behind();
+    if (fall_behind_deadline_.has_expired()) read_position_.note_fallen_behind();
     cancel_if_prefetch_unsuitable();
-    if (prefetch_ == 0 && channel_ != 0) read(Duration{0}, settings_.in_flight);  // These came before the cancellation.
-    if (arrived_.empty() && (prefetch_ == 0 || read_position_.needs_resubscribe())) subscribe();
-    read(wait, settings_.in_flight);
-    if (arrived_.empty()) check_liveness_if_due();
+    if (prefetch_count_ == 0 && channel_ != 0)
+      read_frames(Duration{0}, settings_.in_flight);  // These came before the cancellation.
+    if (received_messages_.empty() && (prefetch_count_ == 0 || read_position_.needs_resubscribe())) subscribe();
+    read_frames(wait, settings_.in_flight);
+    if (received_messages_.empty()) check_liveness_if_due();
     std::vector<Message> messages;
-    for (; !arrived_.empty() && messages.size() < settings_.in_flight; arrived_.pop_front()) {
-      arrived_bytes_ -= arrived_.front().message.body.size();
-      messages.push_back(std::move(arrived_.front().message));
-      unacknowledged_.push_back(std::move(arrived_.front().ack));
+    for (; !received_messages_.empty() && messages.size() < settings_.in_flight; received_messages_.pop_front()) {
+      received_body_bytes_ -= received_messages_.front().message.body.size();
+      messages.push_back(std::move(received_messages_.front().message));
+      unacknowledged_.push_back(std::move(received_messages_.front().ack));
     }
-    if (messages.size() == settings_.in_flight) read_position_.fall_behind();
+    if (messages.size() == settings_.in_flight) read_position_.note_fallen_behind();
     if (!messages.empty()) next_liveness_check_ = Countdown{Duration{0}};
-    if (!read_position_.is_stream() && prefetch_ > 0) request_queue_length_if_due(messages.empty());
-    slow_caller_timer_ = Countdown{kMoment};
+    if (!read_position_.is_stream() && prefetch_count_ > 0) request_queue_length_if_due(messages.empty());
+    fall_behind_deadline_ = Countdown{kShortWait};
     return messages;
   }
 
@@ -80,10 +82,10 @@ class AmqpConsumer final : public IConsumer {
 
   void acknowledge_first(std::size_t count) override {
     if (count == 0 || count > unacknowledged_.size()) return;
-    read_position_.acknowledge(unacknowledged_[count - 1].mark);
+    read_position_.acknowledge(unacknowledged_[count - 1].position_after);
     // Each acknowledgement makes the broker send another message.
-    count < unacknowledged_.size() ? cancel() : cancel_if_prefetch_unsuitable();
-    connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, unacknowledged_[count - 1].tag, 1));
+    count < unacknowledged_.size() ? cancel_subscription() : cancel_if_prefetch_unsuitable();
+    connection_.throw_on_error(api_.amqp_basic_ack(connection_.state(), channel_, unacknowledged_[count - 1].tag, 1));
     unacknowledged_.clear();
   }
 
@@ -91,13 +93,13 @@ class AmqpConsumer final : public IConsumer {
   void keep_alive() override {
     amqp_frame_t heartbeat{};
     heartbeat.frame_type = AMQP_FRAME_HEARTBEAT;
-    connection_.require(api_.amqp_send_frame(connection_.state(), &heartbeat));
-    if (!read_position_.is_position_uncertain()) read(Duration{0}, SIZE_MAX);
+    connection_.throw_on_error(api_.amqp_send_frame(connection_.state(), &heartbeat));
+    if (!read_position_.is_position_uncertain()) read_frames(Duration{0}, SIZE_MAX);
   }
 
   void set_room(std::size_t count) override { store_capacity_left_ = count; }
   [[nodiscard]] bool ready() const override {
-    return (prefetch_ > 0 || store_capacity_left_ == 0) && !partial_message_ && arrived_.empty() &&
+    return (prefetch_count_ > 0 || store_capacity_left_ == 0) && !partial_message_ && received_messages_.empty() &&
            !read_position_.is_position_uncertain() && !read_position_.needs_resubscribe();
   }
   [[nodiscard]] std::string trouble() const override {
@@ -107,22 +109,22 @@ class AmqpConsumer final : public IConsumer {
   }
   /// The lag is not known for a stream, whose length says nothing about the place of one reader.
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
-    return queue_length_ ? std::optional<std::uint64_t>{*queue_length_ + arrived_.size()} : std::nullopt;
+    return queue_length_ ? std::optional<std::uint64_t>{*queue_length_ + received_messages_.size()} : std::nullopt;
   }
   [[nodiscard]] std::vector<Loss> take_losses() override { return read_position_.take_losses(); }
   [[nodiscard]] std::string checkpoint() const override { return read_position_.checkpoint(); }
 
  private:
-  static constexpr int kHeartbeat = 30;
-  static constexpr Duration kMoment = std::chrono::seconds{1};
+  static constexpr int kHeartbeatSeconds = 30;
+  static constexpr Duration kShortWait = std::chrono::seconds{1};
   static constexpr std::string_view kConsumerTag = "waybill";
 
   /// Holds what is needed to acknowledge a message: its delivery tag, and the stream position after it.
   struct AckHandle {
     std::uint64_t tag{0};
-    AmqpPlace::Mark mark{};
+    AmqpReadPosition::StreamPosition position_after{};
   };
-  struct Arrival {
+  struct IncomingMessage {
     Message message{};
     AckHandle ack{};
     std::uint64_t bytes{0};
@@ -133,27 +135,30 @@ class AmqpConsumer final : public IConsumer {
   /// deliveries, only half the room is used, so that the count need not change with every batch.
   [[nodiscard]] std::uint16_t wanted_prefetch() const {
     const std::size_t most = 2 * settings_.in_flight;
-    return static_cast<std::uint16_t>(counts_deliveries_ ? std::clamp<std::size_t>(store_capacity_left_ / 2, 1, most)
-                                                         : most);
+    return static_cast<std::uint16_t>(
+        may_have_delivery_limit_ ? std::clamp<std::size_t>(store_capacity_left_ / 2, 1, most) : most);
   }
 
   /// Cancels the subscription if its prefetch no longer suits the room, so that receive() subscribes again. A running
   /// subscription's prefetch can't be changed, and a quorum queue drops a message that was delivered too often.
   void cancel_if_prefetch_unsuitable() {
-    if (counts_deliveries_ && (prefetch_ > store_capacity_left_ || 2 * prefetch_ <= wanted_prefetch())) cancel();
+    if (may_have_delivery_limit_ &&
+        (prefetch_count_ > store_capacity_left_ || 2 * prefetch_count_ <= wanted_prefetch()))
+      cancel_subscription();
   }
 
   /// Only a queue that counts deliveries is cancelled, because a classic one may be deleted with its last consumer.
-  void cancel() {
-    if (!counts_deliveries_ || prefetch_ == 0) return;
+  void cancel_subscription() {
+    if (!may_have_delivery_limit_ || prefetch_count_ == 0) return;
     // What the queue has sent, and the channel has not passed on yet, would go back and count as delivered.
-    for (const Countdown time{kMoment}; unacknowledged_.size() + arrived_.size() < prefetch_ && !time.over();) {
-      const auto frame = connection_.next_frame(kMoment / 2);
+    for (const Countdown time{kShortWait};
+         unacknowledged_.size() + received_messages_.size() < prefetch_count_ && !time.has_expired();) {
+      const auto frame = connection_.next_frame(kShortWait / 2);
       if (!frame) break;
       if (frame->channel == channel_) handle_incoming(*frame);
     }
-    prefetch_ = 0;
-    connection_.require_answer(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_view(kConsumerTag)));
+    prefetch_count_ = 0;
+    connection_.require_rpc_reply(api_.amqp_basic_cancel(connection_.state(), channel_, amqp_bytes_view(kConsumerTag)));
   }
 
   // AMQP can't ask for a queue's type, so this first subscribes with a stream offset, which only a stream accepts. The
@@ -162,64 +167,66 @@ class AmqpConsumer final : public IConsumer {
     if (channel_ == 0 || read_position_.is_stream()) {
       if (channel_ != 0) connection_.close_channel(channel_);
       open_channel();
-      amqp_table_entry_t offset{amqp_view("x-stream-offset"), amqp_stream_offset(read_position_.start())};
-      const std::string refusal = consume({1, &offset});
+      amqp_table_entry_t offset{amqp_bytes_view("x-stream-offset"), amqp_stream_offset(read_position_.start())};
+      const std::string refusal = try_basic_consume({1, &offset});
       read_position_.subscribe(refusal.empty());
-      position_wait_.reset();
+      position_search_deadline_.reset();
       if (refusal.empty()) return;
-      counts_deliveries_ = refusal.find("rabbit_classic_queue") == std::string::npos;
+      may_have_delivery_limit_ = refusal.find("rabbit_classic_queue") == std::string::npos;
       open_channel();
     }
     messages_left_in_queue_ = 0;
-    if (counts_deliveries_ && store_capacity_left_ == 0) return count_waiting();
-    if (const std::string refusal = consume({}); !refusal.empty()) throw TransportError(refusal);
+    if (may_have_delivery_limit_ && store_capacity_left_ == 0) return query_queue_length();
+    if (const std::string refusal = try_basic_consume({}); !refusal.empty()) throw TransportError(refusal);
   }
 
-  void count_waiting() {
+  void query_queue_length() {
     const amqp_queue_declare_ok_t* queue =
-        api_.amqp_queue_declare(connection_.state(), channel_, amqp_view(queue_), /*passive=*/1, 0, 0, 0, {});
-    connection_.require_answer(queue);
+        api_.amqp_queue_declare(connection_.state(), channel_, amqp_bytes_view(queue_), /*passive=*/1, 0, 0, 0, {});
+    connection_.require_rpc_reply(queue);
     queue_length_ = messages_left_in_queue_ = queue->message_count;
   }
 
   /// Asks for the queue's length while messages are coming. The answer is not waited for: it arrives among them.
   void request_queue_length_if_due(bool is_idle) {
     if (is_idle) queue_length_ = 0;
-    if (is_idle || !next_length_query_.over()) return;
-    next_length_query_ = Countdown{2 * kMoment};
+    if (is_idle || !next_length_query_.has_expired()) return;
+    next_length_query_ = Countdown{2 * kShortWait};
     amqp_queue_declare_t request{};
-    request.queue = amqp_view(queue_);
+    request.queue = amqp_bytes_view(queue_);
     request.passive = 1;
-    connection_.require(api_.amqp_send_method(connection_.state(), channel_, AMQP_QUEUE_DECLARE_METHOD, &request));
+    connection_.throw_on_error(
+        api_.amqp_send_method(connection_.state(), channel_, AMQP_QUEUE_DECLARE_METHOD, &request));
   }
 
   /// The channel gets another number, so that late frames of the previous one can be told from its own.
   void open_channel() {
     channel_ = channel_ == 1 ? 2 : 1;
     partial_message_.reset();
-    connection_.require_answer(api_.amqp_channel_open(connection_.state(), channel_));
+    connection_.require_rpc_reply(api_.amqp_channel_open(connection_.state(), channel_));
   }
 
   /// Returns why the arguments are refused, which closes the channel, or nothing. Throws for other refusals.
-  std::string consume(amqp_table_t arguments) {
+  std::string try_basic_consume(amqp_table_t arguments) {
     const std::uint16_t prefetch = wanted_prefetch();
-    connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, prefetch, 0));
-    const void* answer = api_.amqp_basic_consume(connection_.state(), channel_, amqp_view(queue_),
-                                                 amqp_view(kConsumerTag), 0, 0, 0, arguments);
+    connection_.require_rpc_reply(api_.amqp_basic_qos(connection_.state(), channel_, 0, prefetch, 0));
+    const void* answer = api_.amqp_basic_consume(connection_.state(), channel_, amqp_bytes_view(queue_),
+                                                 amqp_bytes_view(kConsumerTag), 0, 0, 0, arguments);
     const amqp_rpc_reply_t reply = api_.amqp_get_rpc_reply(connection_.state());
     if (answer != nullptr || reply.reply.id != AMQP_CHANNEL_CLOSE_METHOD) {
-      connection_.require_answer(answer);
-      prefetch_ = prefetch;
+      connection_.require_rpc_reply(answer);
+      prefetch_count_ = prefetch;
       return {};
     }
-    const auto& close = amqp_fields<amqp_channel_close_t>(reply.reply);
+    const auto& close = amqp_decoded_method<amqp_channel_close_t>(reply.reply);
     std::string why = amqp_text(close.reply_text);
     if (close.reply_code == AMQP_NOT_FOUND && why.find("- no queue ") != std::string::npos)
       read_position_.note_queue_gone("was deleted");
     if (close.reply_code != AMQP_PRECONDITION_FAILED || why.find("invalid arg") == std::string::npos)
       throw TransportError(why);
     amqp_channel_close_ok_t closed{};
-    connection_.require(api_.amqp_send_method(connection_.state(), channel_, AMQP_CHANNEL_CLOSE_OK_METHOD, &closed));
+    connection_.throw_on_error(
+        api_.amqp_send_method(connection_.state(), channel_, AMQP_CHANNEL_CLOSE_OK_METHOD, &closed));
     return why;
   }
 
@@ -227,24 +234,26 @@ class AmqpConsumer final : public IConsumer {
   /// and waiting for the answer. Heartbeats would take a minute to tell.
   void check_liveness_if_due() {
     if (!read_position_.is_position_uncertain())
-      position_wait_.reset();
-    else if (!position_wait_)
-      position_wait_ = Countdown{kMoment};  // A stream sends after it has answered, and its replica may lag.
-    if (!position_wait_.value_or(next_liveness_check_).over()) return;
-    connection_.require_answer(api_.amqp_basic_qos(connection_.state(), channel_, 0, wanted_prefetch(), 0));
+      position_search_deadline_.reset();
+    else if (!position_search_deadline_)
+      position_search_deadline_ =
+          Countdown{kShortWait};  // A stream sends after it has answered, and its replica may lag.
+    if (!position_search_deadline_.value_or(next_liveness_check_).has_expired()) return;
+    connection_.require_rpc_reply(api_.amqp_basic_qos(connection_.state(), channel_, 0, wanted_prefetch(), 0));
     next_liveness_check_ = Countdown{settings_.timeout};
-    if (read(Duration{0}, settings_.in_flight) || partial_message_) return;
+    if (read_frames(Duration{0}, settings_.in_flight) || partial_message_) return;
     read_position_.note_idle();
-    position_wait_.reset();
+    position_search_deadline_.reset();
   }
 
   /// Waits for one message, and reads up to `most` that have arrived. Returns false if no frame came.
-  bool read(Duration wait, std::size_t most) {
+  bool read_frames(Duration wait, std::size_t most) {
     bool got_frame = false;
     const Countdown time{wait};
-    for (const Countdown turn{wait + kMoment}; arrived_.size() < most && arrived_bytes_ < kMostReceived;) {
-      if (read_position_.needs_resubscribe() || turn.over()) break;
-      const auto frame = connection_.next_frame(arrived_.empty() ? time.left() : Duration{0});
+    for (const Countdown turn{wait + kShortWait};
+         received_messages_.size() < most && received_body_bytes_ < kMostReceived;) {
+      if (read_position_.needs_resubscribe() || turn.has_expired()) break;
+      const auto frame = connection_.next_frame(received_messages_.empty() ? time.left() : Duration{0});
       if (!frame) break;
       got_frame = true;
       if (frame->channel == channel_) handle_incoming(*frame);
@@ -263,16 +272,16 @@ class AmqpConsumer final : public IConsumer {
                       *partial_message_);
     }
     if (partial_message_->message.body.size() < partial_message_->bytes) return;
-    Arrival whole = std::move(*partial_message_);
+    IncomingMessage whole = std::move(*partial_message_);
     partial_message_.reset();
-    if (whole.offset && !read_position_.take(whole.message, *whole.offset)) {
+    if (whole.offset && !read_position_.accept_stream_message(whole.message, *whole.offset)) {
       if (!read_position_.needs_resubscribe())
-        connection_.require(api_.amqp_basic_ack(connection_.state(), channel_, whole.ack.tag, 0));
+        connection_.throw_on_error(api_.amqp_basic_ack(connection_.state(), channel_, whole.ack.tag, 0));
       return;
     }
-    whole.ack.mark = read_position_.mark();
-    arrived_bytes_ += whole.message.body.size();
-    arrived_.push_back(std::move(whole));
+    whole.ack.position_after = read_position_.position_after();
+    received_body_bytes_ += whole.message.body.size();
+    received_messages_.push_back(std::move(whole));
   }
 
   void handle_incoming(const amqp_method_t& method) {
@@ -282,16 +291,17 @@ class AmqpConsumer final : public IConsumer {
       throw TransportError("queue '" + queue_ + "' is gone");
     }
     if (method.id == AMQP_CHANNEL_CLOSE_METHOD)
-      throw TransportError(amqp_text(amqp_fields<amqp_channel_close_t>(method).reply_text));
+      throw TransportError(amqp_text(amqp_decoded_method<amqp_channel_close_t>(method).reply_text));
     if (method.id == AMQP_QUEUE_DECLARE_OK_METHOD)
-      queue_length_ = amqp_fields<amqp_queue_declare_ok_t>(method).message_count;
+      queue_length_ = amqp_decoded_method<amqp_queue_declare_ok_t>(method).message_count;
     if (method.id != AMQP_BASIC_DELIVER_METHOD) return;
-    const auto& delivery = amqp_fields<amqp_basic_deliver_t>(method);
-    partial_message_ = Arrival{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
-                               {delivery.delivery_tag}};
+    const auto& delivery = amqp_decoded_method<amqp_basic_deliver_t>(method);
+    partial_message_ =
+        IncomingMessage{{.topic = amqp_text(delivery.exchange), .routing_key = amqp_text(delivery.routing_key)},
+                        {delivery.delivery_tag}};
   }
 
-  void handle_incoming(const amqp_basic_properties_t& properties, Arrival& arrival) const {
+  void handle_incoming(const amqp_basic_properties_t& properties, IncomingMessage& arrival) const {
     Message& message = arrival.message;
     if ((properties._flags & AMQP_BASIC_CONTENT_TYPE_FLAG) != 0)
       message.content_type = amqp_text(properties.content_type);
@@ -302,7 +312,7 @@ class AmqpConsumer final : public IConsumer {
       std::string name = amqp_text(entry.key);
       std::optional<std::string> text = amqp_value_text(entry.value);
       if (!text || name == "x-delivery-count" || name == "x-acquired-count") continue;  // They differ at each delivery.
-      if (name == "x-stream-offset" && read_position_.is_stream()) arrival.offset = number_in(*text);
+      if (name == "x-stream-offset" && read_position_.is_stream()) arrival.offset = leading_number_or_zero(*text);
       message.headers.emplace_back(std::move(name), std::move(*text));
     }
   }
@@ -311,31 +321,31 @@ class AmqpConsumer final : public IConsumer {
   const Settings& settings_;
   std::string queue_{settings_.options.text("queue")};
   AmqpConnection connection_;
-  AmqpPlace read_position_;
+  AmqpReadPosition read_position_;
   amqp_channel_t channel_{0};
-  std::size_t prefetch_{0};  ///< The prefetch is 0 while there is no subscription.
+  std::size_t prefetch_count_{0};  ///< The prefetch is 0 while there is no subscription.
   std::size_t store_capacity_left_{SIZE_MAX};
-  bool counts_deliveries_{false};
+  bool may_have_delivery_limit_{false};
   std::uint32_t messages_left_in_queue_{0};    ///< The number of messages left in the queue for lack of room.
   std::optional<std::uint32_t> queue_length_;  ///< The messages in the queue that no consumer has been sent yet.
   Countdown next_length_query_{Duration{0}};
   // The message whose frames are still arriving.
-  std::optional<Arrival> partial_message_;
-  std::deque<Arrival> arrived_;
-  std::size_t arrived_bytes_{0};
+  std::optional<IncomingMessage> partial_message_;
+  std::deque<IncomingMessage> received_messages_;
+  std::size_t received_body_bytes_{0};
   // The messages that the last receive() returned, until they are acknowledged.
   std::vector<AckHandle> unacknowledged_;
   Countdown next_liveness_check_{Duration{0}};
   // If it runs out before the next receive(), the caller was slow, and retention may have overtaken this consumer.
-  Countdown slow_caller_timer_{kMoment};
+  Countdown fall_behind_deadline_{kShortWait};
   // While the position in a stream is uncertain, how long to wait for a message that would settle it.
-  std::optional<Countdown> position_wait_;
+  std::optional<Countdown> position_search_deadline_;
 };
 
 }  // namespace
 
 std::unique_ptr<IConsumer> connect_amqp_consumer(const Settings& settings) {
-  return connect_to_any<IConsumer, AmqpConsumer>(settings);
+  return connect_to_any_host<IConsumer, AmqpConsumer>(settings);
 }
 
 }  // namespace waybill::brokers

@@ -17,40 +17,40 @@
 namespace waybill::brokers {
 
 /// Does no I/O. Thread-compatible.
-class AmqpPlace {
+class AmqpReadPosition {
  public:
   /// Stands for a value of `x-stream-offset`.
-  struct Start {
+  struct StreamStart {
     enum class Kind { first, last, offset, time };
     Kind kind{Kind::first};
-    std::uint64_t number{0};  ///< The number is the offset, or seconds since 1970.
+    std::uint64_t offset_or_unix_seconds{0};  ///< The number is the offset, or seconds since 1970.
   };
   /// Marks the position just after a message of a stream.
-  struct Mark {
-    std::uint64_t next{0};  ///< The number is that message's offset plus one, or 0 if none was read.
+  struct StreamPosition {
+    std::uint64_t next_offset{0};  ///< The number is that message's offset plus one, or 0 if none was read.
     std::string fingerprint{};
   };
 
-  explicit AmqpPlace(const Settings& settings);
+  explicit AmqpReadPosition(const Settings& settings);
 
   /// Returns where the next subscription must begin, if the queue is a stream.
-  [[nodiscard]] Start start() const;
+  [[nodiscard]] StreamStart start() const;
   /// Notes that this subscription has been made.
   void subscribe(bool is_stream);
   /// Notes that the queue has ceased to exist, as `how` says.
   void note_queue_gone(const std::string& how);
 
   /// Returns true if the stream's message is to be handed on, and then sets its position.
-  [[nodiscard]] bool take(Message& message, std::uint64_t offset);
+  [[nodiscard]] bool accept_stream_message(Message& message, std::uint64_t offset);
   /// Returns the position just after the last message that was taken.
-  [[nodiscard]] const Mark& mark() const noexcept { return read_mark_; }
-  void acknowledge(Mark mark) { acknowledged_ = std::move(mark); }
+  [[nodiscard]] const StreamPosition& position_after() const noexcept { return last_read_; }
+  void acknowledge(StreamPosition position_after) { last_acknowledged_ = std::move(position_after); }
   /// Notes that messages have had to wait for this consumer, so that retention may have deleted unread ones.
-  void fall_behind() noexcept { has_fallen_behind_ = true; }
+  void note_fallen_behind() noexcept { has_fallen_behind_ = true; }
   /// Notes that the stream has nothing to send: the broker has answered a request, with no message before that answer.
   void note_idle();
 
-  [[nodiscard]] bool is_stream() const noexcept { return kind_ == "stream"; }
+  [[nodiscard]] bool is_stream() const noexcept { return queue_type_ == "stream"; }
   /// Returns true if the subscription must be replaced by one at start().
   [[nodiscard]] bool needs_resubscribe() const noexcept { return needs_resubscribe_; }
   /// Returns true while the position is unknown, until a message or note_idle() decides it.
@@ -59,27 +59,27 @@ class AmqpPlace {
   [[nodiscard]] std::string checkpoint() const;
 
  private:
-  /// The stages of the search for the last message that was read: there is none yet (`beginning`), look in the last
-  /// chunk (`at_end`), look at its own offset (`further_back`), and found (`reading`).
-  enum class Phase { beginning, at_end, further_back, reading };
+  /// The stages of the search for the last message that was read: there is none yet (`nothing_read_yet`), look in the
+  /// last chunk (`in_last_chunk`), look at its own offset (`at_last_read_offset`), and found (`position_found`).
+  enum class SearchPhase { nothing_read_yet, in_last_chunk, at_last_read_offset, position_found };
 
-  [[nodiscard]] bool finds_place(std::uint64_t offset, const std::string& fingerprint);
-  void skip_to(std::uint64_t offset);
-  void move(Phase phase);
+  [[nodiscard]] bool matches_checkpoint(std::uint64_t offset, const std::string& fingerprint);
+  void record_loss_and_skip_to(std::uint64_t offset);
+  void move(SearchPhase phase);
   void restart_from_beginning(const std::string& how);
 
   std::string queue_;
-  std::string kind_;                    ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
+  std::string queue_type_;              ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
   std::uint64_t queue_recreations_{0};  ///< How often the queue was found to be recreated.
   std::uint64_t first_contact_time_{0};  ///< With from=latest, it is the time of the first contact.
   bool was_stream_seen_empty_{false};    ///< Its first message will have the offset 0.
-  Mark read_mark_;
-  Mark acknowledged_;
-  Phase phase_{Phase::beginning};
+  StreamPosition last_read_;
+  StreamPosition last_acknowledged_;
+  SearchPhase search_phase_{SearchPhase::nothing_read_yet};
   bool needs_resubscribe_{false};
   bool is_position_uncertain_{false};
   bool has_fallen_behind_{false};
-  bool ends_early_{false};  ///< The last chunk has given messages from before the place.
+  bool saw_offset_before_checkpoint_{false};  ///< The last chunk has given messages from before the place.
   std::vector<Loss> losses_;
 };
 

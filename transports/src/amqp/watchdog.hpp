@@ -32,24 +32,24 @@ class SocketWatchdog {
 
   /// `call` must not throw.
   template <class Call>
-  int watch(const Call& call) {
-    set(Countdown{call_timeout_});
+  int call_with_timeout(const Call& call) {
+    set_call_deadline(Countdown{call_timeout_});
     const int status = call();
-    set(std::nullopt);
+    set_call_deadline(std::nullopt);
     return status;
   }
 
  private:
-  void set(std::optional<Countdown> time) {
+  void set_call_deadline(std::optional<Countdown> time) {
     const std::lock_guard lock(mutex_);
     call_deadline_ = time;
     if (!std::exchange(is_timer_running_, true)) changed_.notify_one();
   }
 
-  void guard() {
+  void run_timer_thread() {
     std::unique_lock lock(mutex_);
     while (!is_stopping_) {
-      if (call_deadline_ && call_deadline_->over()) {
+      if (call_deadline_ && call_deadline_->has_expired()) {
         ::shutdown(socket_, SHUT_RDWR);
         return;
       }
@@ -66,7 +66,7 @@ class SocketWatchdog {
   std::optional<Countdown> call_deadline_;
   bool is_timer_running_{true};  ///< While it is set the thread wakes by itself, so calls need not notify it.
   bool is_stopping_{false};
-  std::thread thread_{detail::start_thread([this] { guard(); })};
+  std::thread thread_{detail::start_thread([this] { run_timer_thread(); })};
 };
 
 }  // namespace waybill::brokers

@@ -16,7 +16,7 @@ namespace {
 
 /// An AWS partition, which is a group of regions with a domain and an ARN prefix of its own.
 struct AwsPartition {
-  std::string_view regions;  ///< The prefix of the names of its regions.
+  std::string_view region_prefix;  ///< The prefix of the names of its regions.
   std::string_view name;
   std::string_view domain;
 };
@@ -27,7 +27,8 @@ constexpr std::array<AwsPartition, 4> kPartitions{{{"cn-", "aws-cn", ".amazonaws
                                                    {"", "aws", ".amazonaws.com"}}};
 
 const AwsPartition& partition_of(std::string_view region) {
-  return *std::ranges::find_if(kPartitions, [&](const AwsPartition& one) { return region.starts_with(one.regions); });
+  return *std::ranges::find_if(kPartitions,
+                               [&](const AwsPartition& one) { return region.starts_with(one.region_prefix); });
 }
 
 bool is_amazon_host(std::string_view host) {
@@ -36,7 +37,7 @@ bool is_amazon_host(std::string_view host) {
          std::ranges::any_of(kPartitions, [&](const AwsPartition& one) { return host.ends_with(one.domain); });
 }
 
-bool is_word(std::string_view text) {
+bool is_plain_aws_name(std::string_view text) {
   static constexpr PlainCharacters kPlain("");
   return !text.empty() && std::ranges::all_of(text, [](char c) { return kPlain.has(c) && c != '.' && c != '~'; });
 }
@@ -58,10 +59,10 @@ std::string region_in_host(const std::string& service, std::string_view host) {
 }
 
 bool has_account_and_name(std::string_view path) {
-  return is_word(detail::cut_word(path, '/')) && !path.empty() && path.find('/') == std::string_view::npos;
+  return is_plain_aws_name(detail::cut_word(path, '/')) && !path.empty() && path.find('/') == std::string_view::npos;
 }
 
-void refuse_arn(std::string_view arn) {
+void throw_if_sqs_or_sns_arn(std::string_view arn) {
   const std::vector<std::string_view> parts = detail::split_at(':', arn);
   if (parts.size() != 6 || parts[0] != "arn" || (parts[2] != "sqs" && parts[2] != "sns")) return;
   throw ConfigError(printable_line("in place of this ARN, write " + std::string{parts[2]} + "://" +
@@ -71,7 +72,7 @@ void refuse_arn(std::string_view arn) {
 
 }  // namespace
 
-std::string variable(const char* name, const std::string& otherwise) {
+std::string environment_variable(const char* name, const std::string& otherwise) {
   const char* value = std::getenv(name);
   return value == nullptr || *value == '\0' ? otherwise : value;
 }
@@ -90,16 +91,17 @@ std::string invalid_name_reason(Service service, std::string_view path) {
   constexpr std::string_view kFifo = ".fifo";
   const std::size_t longest = service == Service::sqs ? 80 : 256;
   (void)detail::cut_word(path, '/');
-  if (path.size() <= longest && is_word(path.substr(0, path.size() - (path.ends_with(kFifo) ? kFifo.size() : 0))))
+  if (path.size() <= longest &&
+      is_plain_aws_name(path.substr(0, path.size() - (path.ends_with(kFifo) ? kFifo.size() : 0))))
     return {};
-  return "'" + printable_line(path) + "' is not a " + error_marks::kValidAwsName + ", which takes up to " +
+  return "'" + printable_line(path) + "' is not a " + error_marks::kInvalidAwsName + ", which takes up to " +
          std::to_string(longest) + " letters, digits, - and _, and the ending .fifo";
 }
 
 Address address_of(Service service, const Settings& settings) {
   const std::string scheme = name_of(service);
   const std::string host = detail::folded(settings.hosts.front().name);
-  refuse_arn(settings.path);
+  throw_if_sqs_or_sns_arn(settings.path);
   if (!has_account_and_name(settings.path))
     throw ConfigError("write " + scheme + "://" + regional_host(scheme, "REGION") + "/ACCOUNT/NAME");
   if (settings.path.find('{') == std::string::npos)
@@ -108,8 +110,8 @@ Address address_of(Service service, const Settings& settings) {
 
   std::string region = settings.options.text("region");
   if (region.empty()) region = region_in_host(scheme, host);
-  if (region.empty()) region = variable("AWS_REGION", variable("AWS_DEFAULT_REGION"));
-  if (!is_word(region))
+  if (region.empty()) region = environment_variable("AWS_REGION", environment_variable("AWS_DEFAULT_REGION"));
+  if (!is_plain_aws_name(region))
     throw ConfigError(scheme + "://" + host + " needs a region; write the host " + regional_host(scheme, "REGION") +
                       ", or add region=REGION");
 
@@ -120,7 +122,7 @@ Address address_of(Service service, const Settings& settings) {
 
 void refuse_pasted_address(std::string_view text, const TransportRegistry& registry) {
   const Url url = Url::parse(text);
-  if (url.scheme == "arn" && !registry.knows("arn")) refuse_arn("arn:" + url.path);
+  if (url.scheme == "arn" && !registry.knows("arn")) throw_if_sqs_or_sns_arn("arn:" + url.path);
   if (url.scheme != "https" || !is_amazon_host(url.host) || region_in_host("sqs", url.host).empty()) return;
   // With these options, a plain HTTP request can be made into one that a queue takes.
   for (const char* option : {"query", "header", "header_file", "content_type", "proxy"})

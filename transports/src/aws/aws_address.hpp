@@ -30,6 +30,6 @@ struct Address {
 /// Returns the public host of a service, such as `sts`.
 [[nodiscard]] std::string regional_host(std::string_view service, std::string_view region);
 /// Returns an environment variable, or `otherwise` if it is unset or empty.
-[[nodiscard]] std::string variable(const char* name, const std::string& otherwise = {});
+[[nodiscard]] std::string environment_variable(const char* name, const std::string& otherwise = {});
 
 }  // namespace waybill::brokers::aws

@@ -48,27 +48,27 @@ bool contains_any_of(const std::string& text, std::initializer_list<std::string_
 
 }  // namespace
 
-std::string field_of(std::string_view answer, const std::string& name) {
+std::string response_field(std::string_view answer, const std::string& name) {
   const auto json = nlohmann::json::parse(answer, nullptr, false);
   return json.is_object() ? member_text(json, name) : element_text(answer, name);
 }
 
-Refusal refusal_of(long status, std::string_view answer) {
-  const std::string type = field_of(answer, "__type");  // such as com.amazonaws.sqs#QueueDoesNotExist
-  Refusal refusal{type.empty() ? field_of(answer, "Code") : type.substr(type.rfind('#') + 1),
-                  field_of(answer, "message")};
+AwsError parse_error_response(long status, std::string_view answer) {
+  const std::string type = response_field(answer, "__type");  // such as com.amazonaws.sqs#QueueDoesNotExist
+  AwsError refusal{type.empty() ? response_field(answer, "Code") : type.substr(type.rfind('#') + 1),
+                   response_field(answer, "message")};
   if (refusal.code.empty()) refusal.code = "HTTP " + std::to_string(status);
-  if (refusal.message.empty()) refusal.message = field_of(answer, "Message");
+  if (refusal.message.empty()) refusal.message = response_field(answer, "Message");
   return refusal;
 }
 
-std::map<std::string, std::optional<Refusal>> results_of(std::string_view answer) {
-  std::map<std::string, std::optional<Refusal>> results;
+std::map<std::string, std::optional<AwsError>> parse_batch_results(std::string_view answer) {
+  std::map<std::string, std::optional<AwsError>> results;
   const auto json = nlohmann::json::parse(answer, nullptr, false);
   for (const std::string list : {"Successful", "Failed"}) {
     const auto take = [&](const auto& field) {
-      std::optional<Refusal>& result = results[field("Id")];
-      if (list == "Failed") result = Refusal{field("Code"), field("Message"), field("SenderFault") == "true"};
+      std::optional<AwsError>& result = results[field("Id")];
+      if (list == "Failed") result = AwsError{field("Code"), field("Message"), field("SenderFault") == "true"};
     };
     if (json.contains(list)) {
       for (const nlohmann::json& member : json.at(list))
@@ -82,7 +82,7 @@ std::map<std::string, std::optional<Refusal>> results_of(std::string_view answer
   return results;
 }
 
-Meaning meaning_of(const Refusal& refusal) {
+ErrorClassification classify_aws_error(const AwsError& refusal) {
   using Kind = Receipt::Kind;
   const std::string code = detail::folded(refusal.code);
   const std::string message = detail::folded(refusal.message);
@@ -99,11 +99,12 @@ Meaning meaning_of(const Refusal& refusal) {
   if (contains_any_of(code, {"token", "signature", "unrecognizedclient", "invalidsecurity", "accesskey"}))
     return {Kind::no_broker, "authentication failed"};
 
-  const Kind bad = refusal.blames_entry ? Kind::rejected : Kind::suspect;
+  const Kind bad = refusal.is_sender_fault_of_entry ? Kind::rejected : Kind::suspect;
   if (contains_any_of(code, {"toolong", "toolarge", "http 413"}) ||
       (contains_any_of(code, {"parameter"}) && contains_any_of(message, {"message too long", "must be shorter"})))
     return {bad, "the message is too large"};
-  if (refusal.blames_entry || contains_any_of(code, {"invalidmessagecontents"})) return {bad, "the message is invalid"};
+  if (refusal.is_sender_fault_of_entry || contains_any_of(code, {"invalidmessagecontents"}))
+    return {bad, "the message is invalid"};
   // An invalid parameter of a whole request may be the topic's ARN, and no event should die of that.
   return {Kind::no_topic, "not accepted"};
 }

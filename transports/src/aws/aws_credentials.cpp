@@ -21,7 +21,7 @@ namespace waybill::brokers::aws {
 namespace {
 
 /// Secrets that were made with `echo` end in a line feed. One in the middle would end the header that carries them.
-std::string header_value(std::string_view text, const std::string& source) {
+std::string validated_header_value(std::string_view text, const std::string& source) {
   text = detail::trim(text);
   if (!std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; }))
     throw ConfigError(source + " has a key or token that is not one line of ASCII");
@@ -30,18 +30,21 @@ std::string header_value(std::string_view text, const std::string& source) {
 
 Credentials validated_credentials(Credentials credentials, const std::string& source) {
   for (std::string* part : {&credentials.key_id, &credentials.secret, &credentials.token})
-    *part = header_value(*part, source);
+    *part = validated_header_value(*part, source);
   if (credentials.key_id.empty() || credentials.secret.empty())
     throw ConfigError(source + " lacks the access key id or the secret access key");
   return credentials;
 }
 
-std::string token_in_file(const char* name) { return header_value(read_text_file(variable(name), name), name); }
+std::string token_from_file_in_variable(const char* name) {
+  return validated_header_value(read_text_file(environment_variable(name), name), name);
+}
 
 std::string credentials_file_path(const Options& options) {
   const std::string& given = options.text("credentials_file");
-  const std::string path = given.empty() ? variable("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials") : given;
-  return path.starts_with("~/") ? variable("HOME") + path.substr(1) : path;
+  const std::string path =
+      given.empty() ? environment_variable("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials") : given;
+  return path.starts_with("~/") ? environment_variable("HOME") + path.substr(1) : path;
 }
 
 bool has_profile_option(const Options& options) {
@@ -51,7 +54,7 @@ bool has_profile_option(const Options& options) {
 Credentials credentials_from_profile(const Options& options) {
   const std::string path = credentials_file_path(options);
   const std::string profile =
-      options.text("profile").empty() ? variable("AWS_PROFILE", "default") : options.text("profile");
+      options.text("profile").empty() ? environment_variable("AWS_PROFILE", "default") : options.text("profile");
   std::map<std::string, std::string> values;
   std::string section;
   for (const std::string& text : read_setting_lines(path, "credentials_file")) {
@@ -75,35 +78,36 @@ Credentials credentials_from_profile(const Options& options) {
 /// A service that hands out temporary credentials.
 struct CredentialService {
   std::string name;
-  Countdown time;
-  bool is_local{false};  ///< A proxy would reach its own metadata service, so none is used.
+  Countdown deadline;
+  bool bypasses_proxy{false};  ///< A proxy would reach its own metadata service, so none is used.
 
   /// Returns the body of a successful answer. `secret` is the one that the request carries.
-  [[nodiscard]] std::string ask(const char* method, transports::Request request, std::string_view secret) const {
+  [[nodiscard]] std::string send_request(const char* method, transports::Request request,
+                                         std::string_view secret) const {
     HttpOptions options;
     options.method = method;
     options.concurrency = 1;
-    options.connect_timeout = time.left();
-    options.ca_file = variable("AWS_CA_BUNDLE");
-    if (is_local) options.refuse_address = [](std::string_view) { return std::string{}; };
+    options.connect_timeout = deadline.left();
+    options.ca_file = environment_variable("AWS_CA_BUNDLE");
+    if (bypasses_proxy) options.refuse_address = [](std::string_view) { return std::string{}; };
     transports::HttpClient client(options);
     request.wants_body = true;
-    client.start(0, std::move(request), std::chrono::milliseconds{std::max(1, whole_milliseconds(time.left()))});
+    client.start(0, std::move(request), std::chrono::milliseconds{std::max(1, ceil_milliseconds(deadline.left()))});
     const std::optional<transports::Ended> ended = client.next();
     if (!ended) throw ConfigError(name + ": interrupted");
     if (ended->kind != transports::Ended::Kind::answered) throw ConfigError(name + ": " + ended->reason);
     if (ended->status == 200) return ended->body;
-    const Refusal refusal = refusal_of(ended->status, ended->body);
+    const AwsError refusal = parse_error_response(ended->status, ended->body);
     transports::MaskedAnswer answer(refusal.code + " " + refusal.message, false);
     answer.hide_secret(secret);
     throw ConfigError(name + " answered " + answer.shown());
   }
 
   /// They are renewed by the middle of their life, which leaves time for an outage of the issuer.
-  [[nodiscard]] Credentials read(std::string_view answer, const std::string& token_field) const {
-    Credentials found{field_of(answer, "AccessKeyId"), field_of(answer, "SecretAccessKey"),
-                      field_of(answer, token_field)};
-    if (const std::optional<Timestamp> end = parse_time(field_of(answer, "Expiration")))
+  [[nodiscard]] Credentials parse_credentials(std::string_view answer, const std::string& token_field) const {
+    Credentials found{response_field(answer, "AccessKeyId"), response_field(answer, "SecretAccessKey"),
+                      response_field(answer, token_field)};
+    if (const std::optional<Timestamp> end = parse_time(response_field(answer, "Expiration")))
       found.renew_after =
           std::clamp<Duration>((*end - SystemClock{}.now()) / 2, std::chrono::seconds{1}, std::chrono::minutes{15});
     return validated_credentials(std::move(found), "the answer of " + name);
@@ -111,46 +115,48 @@ struct CredentialService {
 };
 
 Credentials credentials_from_web_identity(const std::string& region, Duration timeout) {
-  if (variable("AWS_ROLE_ARN").empty()) throw ConfigError("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
-  const std::string token = token_in_file("AWS_WEB_IDENTITY_TOKEN_FILE");
+  if (environment_variable("AWS_ROLE_ARN").empty()) throw ConfigError("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN");
+  const std::string token = token_from_file_in_variable("AWS_WEB_IDENTITY_TOKEN_FILE");
   std::string form = "Action=AssumeRoleWithWebIdentity&Version=2011-06-15";
-  add_field(form, "RoleArn", variable("AWS_ROLE_ARN"));
-  add_field(form, "RoleSessionName", variable("AWS_ROLE_SESSION_NAME", "waybill"));
-  add_field(form, "WebIdentityToken", token);
-  const std::string url =
-      variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL", "https://" + regional_host("sts", region)));
+  append_form_field(form, "RoleArn", environment_variable("AWS_ROLE_ARN"));
+  append_form_field(form, "RoleSessionName", environment_variable("AWS_ROLE_SESSION_NAME", "waybill"));
+  append_form_field(form, "WebIdentityToken", token);
+  const std::string url = environment_variable(
+      "AWS_ENDPOINT_URL_STS", environment_variable("AWS_ENDPOINT_URL", "https://" + regional_host("sts", region)));
   const CredentialService sts{"STS", Countdown{timeout}};
-  return sts.read(sts.ask("POST", {url, {kFormType}, form}, token), "SessionToken");
+  return sts.parse_credentials(sts.send_request("POST", {url, {kFormContentTypeHeader}, form}, token), "SessionToken");
 }
 
 Credentials credentials_from_container(Duration timeout) {
-  const std::string path = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
-  const std::string url =
-      path.starts_with('/') ? "http://169.254.170.2" + path : variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+  const std::string path = environment_variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+  const std::string url = path.starts_with('/') ? "http://169.254.170.2" + path
+                                                : environment_variable("AWS_CONTAINER_CREDENTIALS_FULL_URI");
   if (url.empty()) throw ConfigError("metadata=container needs AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI");
-  const std::string token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").empty()
-                                ? header_value(variable("AWS_CONTAINER_AUTHORIZATION_TOKEN"), "the environment")
-                                : token_in_file("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+  const std::string token =
+      environment_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").empty()
+          ? validated_header_value(environment_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN"), "the environment")
+          : token_from_file_in_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
   transports::Request request{url, {}, {}};
   if (!token.empty()) request.headers.push_back("Authorization: " + token);
   const CredentialService agent{"the container's metadata service", Countdown{timeout}, true};
-  return agent.read(agent.ask("GET", std::move(request), token), "Token");
+  return agent.parse_credentials(agent.send_request("GET", std::move(request), token), "Token");
 }
 
 /// Speaks IMDSv2.
 Credentials credentials_from_instance(Duration timeout) {
-  if (detail::folded(variable("AWS_EC2_METADATA_DISABLED")) == "true")
+  if (detail::folded(environment_variable("AWS_EC2_METADATA_DISABLED")) == "true")
     throw ConfigError("AWS_EC2_METADATA_DISABLED forbids metadata=instance");
-  const std::string server{detail::trim(variable("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://169.254.169.254"), "/")};
+  const std::string server{
+      detail::trim(environment_variable("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://169.254.169.254"), "/")};
   const CredentialService imds{"the instance's metadata service", Countdown{timeout}, true};
-  const std::string token = header_value(
-      imds.ask("PUT", {server + "/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds: 600"}, {}}, {}),
+  const std::string token = validated_header_value(
+      imds.send_request("PUT", {server + "/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds: 600"}, {}}, {}),
       imds.name);
   transports::Request request{
       server + "/latest/meta-data/iam/security-credentials/", {"X-aws-ec2-metadata-token: " + token}, {}};
-  const std::string role = header_value(imds.ask("GET", request, token), imds.name);
+  const std::string role = validated_header_value(imds.send_request("GET", request, token), imds.name);
   request.url += role;
-  return imds.read(imds.ask("GET", std::move(request), token), "Token");
+  return imds.parse_credentials(imds.send_request("GET", std::move(request), token), "Token");
 }
 
 }  // namespace
@@ -173,10 +179,12 @@ Credentials fetch_credentials(const Settings& settings, const std::string& regio
   if (has_profile_option(options)) return credentials_from_profile(options);
   if (options.text("metadata") == "container") return credentials_from_container(timeout);
   if (options.text("metadata") == "instance") return credentials_from_instance(timeout);
-  if (const std::string key_id = variable("AWS_ACCESS_KEY_ID"); !key_id.empty())
-    return validated_credentials({key_id, variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")},
-                                 "the environment");
-  if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return credentials_from_web_identity(region, timeout);
+  if (const std::string key_id = environment_variable("AWS_ACCESS_KEY_ID"); !key_id.empty())
+    return validated_credentials(
+        {key_id, environment_variable("AWS_SECRET_ACCESS_KEY"), environment_variable("AWS_SESSION_TOKEN")},
+        "the environment");
+  if (!environment_variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty())
+    return credentials_from_web_identity(region, timeout);
   if (std::error_code ignored; std::filesystem::exists(credentials_file_path(options), ignored))
     return credentials_from_profile(options);
   throw ConfigError(

@@ -14,12 +14,12 @@
 namespace waybill::brokers::aws {
 namespace {
 
-constexpr std::string_view kOtherHeaders = "waybill-headers";
-constexpr std::string_view kBodyEncoding = "waybill-encoding";
-constexpr std::size_t kMostChosenAttributes = 8;  // The two above make it ten.
+constexpr std::string_view kOtherHeadersAttribute = "waybill-headers";
+constexpr std::string_view kBodyEncodingAttribute = "waybill-encoding";
+constexpr std::size_t kMaxUserChosenAttributes = 8;  // The two above make it ten.
 
 /// SQS takes the characters of XML 1.0 and no empty text. SNS is held to the same, since it passes messages to queues.
-bool is_message_text(std::string_view text) {
+bool is_valid_sqs_text(std::string_view text) {
   const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; };
   return !text.empty() && std::ranges::none_of(text, is_control) && utf8_length(text) &&
          text.find("\xEF\xBF\xBE") == std::string_view::npos && text.find("\xEF\xBF\xBF") == std::string_view::npos;
@@ -30,7 +30,7 @@ bool is_attribute_name(std::string_view name) {
   const std::string lower = detail::folded(name);
   return name.size() <= 256 && std::ranges::all_of(name, [](char c) { return kPlain.has(c) && c != '~'; }) &&
          ("." + lower + ".").find("..") == std::string::npos && !lower.starts_with("aws.") &&
-         !lower.starts_with("amazon.") && name != kOtherHeaders && name != kBodyEncoding;
+         !lower.starts_with("amazon.") && name != kOtherHeadersAttribute && name != kBodyEncodingAttribute;
 }
 
 /// An id that AWS would refuse is hashed. Cutting it could make two events one, and the second would be dropped.
@@ -55,28 +55,29 @@ EntryWriter::EntryWriter(const Options& options)
     if (!is_attribute_name(attribute_names_.emplace_back(detail::trim(detail::cut_word(list, ',')))))
       throw ConfigError("attributes: '" + printable_line(attribute_names_.back()) +
                         "' is reserved, or not a valid name in AWS");
-  if (attribute_names_.size() > kMostChosenAttributes)
+  if (attribute_names_.size() > kMaxUserChosenAttributes)
     throw ConfigError("attributes takes at most 8 names: AWS allows 10, and Waybill needs 2 of them");
 }
 
 Entry EntryWriter::write(std::size_t tag, const Message& message) const {
   Entry entry{.tag = tag};
-  if (is_message_text(message.body)) {
+  if (is_valid_sqs_text(message.body)) {
     entry.body = message.body;
   } else {
     entry.body = message.body.empty() ? "-" : base64_encode(message.body);
-    entry.attributes.emplace_back(kBodyEncoding, message.body.empty() ? "empty" : "base64");
+    entry.attributes.emplace_back(kBodyEncodingAttribute, message.body.empty() ? "empty" : "base64");
   }
   nlohmann::json others;
   for (const auto& header : message.headers) {
-    if (std::ranges::find(attribute_names_, header.first) == attribute_names_.end() || !is_message_text(header.second))
+    if (std::ranges::find(attribute_names_, header.first) == attribute_names_.end() ||
+        !is_valid_sqs_text(header.second))
       others[header.first] = header.second;
     else if (std::ranges::none_of(entry.attributes, [&](const auto& one) { return one.first == header.first; }))
       entry.attributes.push_back(header);
   }
   if (!others.empty())
     entry.attributes.emplace_back(
-        kOtherHeaders, others.dump(-1, ' ', /*ensure_ascii=*/true, nlohmann::json::error_handler_t::replace));
+        kOtherHeadersAttribute, others.dump(-1, ' ', /*ensure_ascii=*/true, nlohmann::json::error_handler_t::replace));
   const bool is_fifo = message.topic.ends_with(".fifo");
   if (is_fifo || always_sets_group_id_) entry.group_id = valid_or_hashed_id(message.key);
   if (is_fifo) entry.deduplication_id = valid_or_hashed_id(message.id);

@@ -15,17 +15,17 @@
 namespace waybill::brokers::aws {
 namespace {
 
-constexpr std::size_t kMostEntries = 10;
+constexpr std::size_t kMaxEntriesPerBatch = 10;
 /// A topic takes this much in one request by default. A larger message goes alone, and AWS decides on it.
-constexpr std::size_t kMostBatchBytes = std::size_t{256} << 10U;
+constexpr std::size_t kMaxAwsBatchBytes = std::size_t{256} << 10U;
 /// No queue or topic can be set to take more.
-constexpr std::size_t kLargestMessage = std::size_t{1} << 20U;
+constexpr std::size_t kMaxAwsMessageBytes = std::size_t{1} << 20U;
 
 HttpOptions http_options_of(const Settings& settings) {
   HttpOptions options;
   options.connect_timeout = settings.connect_timeout;
   options.verify = settings.tls.verify;
-  options.ca_file = settings.tls.ca_file.empty() ? variable("AWS_CA_BUNDLE") : settings.tls.ca_file;
+  options.ca_file = settings.tls.ca_file.empty() ? environment_variable("AWS_CA_BUNDLE") : settings.tls.ca_file;
   options.client_cert_file = settings.tls.cert_file;
   options.client_key_file = settings.tls.key_file;
   return options;
@@ -51,12 +51,13 @@ class BatchProducer final : public IProducer {
       return receipts_.push_back({tag, Receipt::Kind::no_topic, std::move(fault)});
     Entry entry = writer_.write(tag, message);
     const std::size_t bytes = entry.bytes();
-    if (bytes > kLargestMessage)
+    if (bytes > kMaxAwsMessageBytes)
       return receipts_.push_back(
           {tag, Receipt::Kind::rejected,
            "the message is too large: " + std::to_string(bytes) + " bytes with its attributes, and AWS takes 1 MiB"});
     const auto open = std::ranges::find_if(unsent_batches_, [&](const Batch& one) {
-      return one.entries.size() < kMostEntries && one.bytes + bytes <= kMostBatchBytes && one.path == message.topic;
+      return one.entries.size() < kMaxEntriesPerBatch && one.bytes + bytes <= kMaxAwsBatchBytes &&
+             one.path == message.topic;
     });
     Batch& batch = open != unsent_batches_.end() ? *open : unsent_batches_.emplace_back(Batch{message.topic});
     batch.bytes += bytes;
@@ -64,20 +65,20 @@ class BatchProducer final : public IProducer {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    while (failure_.empty() && !unsent_batches_.empty() && in_flight_.size() < http_options_.concurrency)
+    while (connection_error_.empty() && !unsent_batches_.empty() && in_flight_.size() < http_options_.concurrency)
       start_request();
     while (!http_.idle()) {
       const std::optional<transports::Ended> ended = http_.next(receipts_.empty() ? wait : Duration{0});
       if (!ended) break;
-      take_answer(*ended, in_flight_.extract(ended->tag).mapped());
+      handle_batch_response(*ended, in_flight_.extract(ended->tag).mapped());
     }
     receipts.insert(receipts.end(), receipts_.begin(), receipts_.end());
     receipts_.clear();
     // The other requests were waited for, since giving them up would repeat their messages.
-    if (!failure_.empty() && in_flight_.empty()) throw TransportError(failure_);
+    if (!connection_error_.empty() && in_flight_.empty()) throw TransportError(connection_error_);
   }
 
-  [[nodiscard]] std::string trouble() const override { return failure_; }
+  [[nodiscard]] std::string trouble() const override { return connection_error_; }
 
  private:
   struct Batch {
@@ -99,50 +100,50 @@ class BatchProducer final : public IProducer {
   }
 
   void start_request() {
-    if (next_credential_renewal_.over()) renew_credentials();
-    Batch& batch = in_flight_.emplace(++requests_, std::move(unsent_batches_.front())).first->second;
+    if (next_credential_renewal_.has_expired()) renew_credentials();
+    Batch& batch = in_flight_.emplace(++last_request_number_, std::move(unsent_batches_.front())).first->second;
     unsent_batches_.pop_front();
     batch.signed_with = credentials_;
-    http_.start(requests_, batch_request(address_, batch.path, batch.entries, credentials_),
-                std::chrono::milliseconds{whole_milliseconds(settings_.connect_timeout + settings_.timeout)});
+    http_.start(last_request_number_, batch_request(address_, batch.path, batch.entries, credentials_),
+                std::chrono::milliseconds{ceil_milliseconds(settings_.connect_timeout + settings_.timeout)});
   }
 
-  void take_answer(const transports::Ended& ended, const Batch& batch) {
+  void handle_batch_response(const transports::Ended& ended, const Batch& batch) {
     if (ended.kind != transports::Ended::Kind::answered) {
-      failure_ = ended.reason;
+      connection_error_ = ended.reason;
       return;
     }
-    if (ended.status != 200) return refuse(batch, batch.entries, refusal_of(ended.status, ended.body));
-    const auto results = results_of(ended.body);
+    if (ended.status != 200) return fail_entries(batch, batch.entries, parse_error_response(ended.status, ended.body));
+    const auto results = parse_batch_results(ended.body);
     for (const Entry& entry : batch.entries) {
       const auto found = results.find(std::to_string(entry.tag));
       if (found == results.end())
-        refuse(batch, {&entry, 1}, {"HTTP 200", "the answer does not confirm the message"});
+        fail_entries(batch, {&entry, 1}, {"HTTP 200", "the answer does not confirm the message"});
       else if (found->second)
-        refuse(batch, {&entry, 1}, *found->second);
+        fail_entries(batch, {&entry, 1}, *found->second);
       else
         receipts_.push_back({entry.tag});
     }
   }
 
-  void refuse(const Batch& batch, std::span<const Entry> entries, const Refusal& refusal) {
+  void fail_entries(const Batch& batch, std::span<const Entry> entries, const AwsError& refusal) {
     transports::MaskedAnswer answer(refusal.code + (refusal.message.empty() ? "" : ": " + refusal.message), false);
     answer.hide_secret(batch.signed_with.secret);
     answer.hide_secret(batch.signed_with.token);  // AWS quotes the request's headers when a signature is wrong.
     for (const Entry& entry : entries) answer.hide_body(entry.body);
-    const Meaning meaning = meaning_of(refusal);
-    const std::string reason = batch.path + ": " + std::string{meaning.words} + " (" + answer.shown() + ")";
+    const ErrorClassification meaning = classify_aws_error(refusal);
+    const std::string reason = batch.path + ": " + std::string{meaning.summary} + " (" + answer.shown() + ")";
     if (meaning.kind == Receipt::Kind::no_broker) {
-      failure_ = reason;
+      connection_error_ = reason;
       return;
     }
     for (const Entry& entry : entries) receipts_.push_back({entry.tag, meaning.kind, reason});
-    if (meaning.kind == Receipt::Kind::no_topic) give_up_waiting(batch.path);
+    if (meaning.kind == Receipt::Kind::no_topic) return_unsent_batches_for(batch.path);
   }
 
   /// Gives the unsent messages for this queue or topic back to the caller, since it has just refused or throttled a
   /// request. They have not failed themselves, so they use up none of their immediate resends.
-  void give_up_waiting(const std::string& path) {
+  void return_unsent_batches_for(const std::string& path) {
     for (const Batch& batch : unsent_batches_)
       if (batch.path == path)
         for (const Entry& entry : batch.entries) receipts_.push_back({entry.tag, Receipt::Kind::again});
@@ -158,9 +159,9 @@ class BatchProducer final : public IProducer {
   transports::HttpClient http_{http_options_};
   std::deque<Batch> unsent_batches_;
   std::map<std::size_t, Batch> in_flight_;  ///< The key is the request's number.
-  std::size_t requests_{0};
+  std::size_t last_request_number_{0};
   std::vector<Receipt> receipts_;
-  std::string failure_;  ///< Once it is set, no request begins.
+  std::string connection_error_;  ///< Once it is set, no request begins.
 };
 
 }  // namespace

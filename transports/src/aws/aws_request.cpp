@@ -9,7 +9,7 @@
 namespace waybill::brokers::aws {
 namespace {
 
-std::string send_message_batch(const std::string& queue, std::span<const Entry> entries) {
+std::string sqs_send_message_batch_body(const std::string& queue, std::span<const Entry> entries) {
   nlohmann::json request;
   request["QueueUrl"] = queue;
   for (const Entry& entry : entries) {
@@ -24,22 +24,23 @@ std::string send_message_batch(const std::string& queue, std::span<const Entry> 
   return request.dump();
 }
 
-std::string publish_batch(const std::string& topic, std::span<const Entry> entries) {
+std::string sns_publish_batch_body(const std::string& topic, std::span<const Entry> entries) {
   std::string form = "Action=PublishBatch&Version=2010-03-31";
-  add_field(form, "TopicArn", topic);
+  append_form_field(form, "TopicArn", topic);
   std::size_t members = 0;
   for (const Entry& entry : entries) {
     const std::string member = "PublishBatchRequestEntries.member." + std::to_string(++members);
-    add_field(form, member + ".Id", std::to_string(entry.tag));
-    add_field(form, member + ".Message", entry.body);
-    if (!entry.group_id.empty()) add_field(form, member + ".MessageGroupId", entry.group_id);
-    if (!entry.deduplication_id.empty()) add_field(form, member + ".MessageDeduplicationId", entry.deduplication_id);
+    append_form_field(form, member + ".Id", std::to_string(entry.tag));
+    append_form_field(form, member + ".Message", entry.body);
+    if (!entry.group_id.empty()) append_form_field(form, member + ".MessageGroupId", entry.group_id);
+    if (!entry.deduplication_id.empty())
+      append_form_field(form, member + ".MessageDeduplicationId", entry.deduplication_id);
     std::size_t attributes = 0;
     for (const auto& [name, value] : entry.attributes) {
       const std::string attribute = member + ".MessageAttributes.entry." + std::to_string(++attributes);
-      add_field(form, attribute + ".Name", name);
-      add_field(form, attribute + ".Value.DataType", "String");
-      add_field(form, attribute + ".Value.StringValue", value);
+      append_form_field(form, attribute + ".Name", name);
+      append_form_field(form, attribute + ".Value.DataType", "String");
+      append_form_field(form, attribute + ".Value.StringValue", value);
     }
   }
   return form;
@@ -47,7 +48,7 @@ std::string publish_batch(const std::string& topic, std::span<const Entry> entri
 
 }  // namespace
 
-void add_field(std::string& form, std::string_view name, std::string_view value) {
+void append_form_field(std::string& form, std::string_view name, std::string_view value) {
   static constexpr PlainCharacters kPlain("");
   percent_encode(value, kPlain, form.append("&").append(name).append("="));
 }
@@ -58,10 +59,10 @@ transports::Request batch_request(const Address& address, const std::string& pat
   transports::Request request{address.server, {}, {}};
   if (address.service == Service::sqs) {
     request.headers = {"Content-Type: application/x-amz-json-1.0", "X-Amz-Target: AmazonSQS.SendMessageBatch"};
-    request.body = send_message_batch(address.queue_url_or_topic_arn(path), entries);
+    request.body = sqs_send_message_batch_body(address.queue_url_or_topic_arn(path), entries);
   } else {
-    request.headers = {kFormType};
-    request.body = publish_batch(address.queue_url_or_topic_arn(path), entries);
+    request.headers = {kFormContentTypeHeader};
+    request.body = sns_publish_batch_body(address.queue_url_or_topic_arn(path), entries);
   }
   if (!credentials.token.empty()) request.headers.push_back("X-Amz-Security-Token: " + credentials.token);
   request.aws_signer = {address.region + ":" + name_of(address.service), credentials.key_id, credentials.secret};

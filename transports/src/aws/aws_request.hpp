@@ -12,10 +12,10 @@
 
 namespace waybill::brokers::aws {
 
-inline constexpr const char* kFormType = "Content-Type: application/x-www-form-urlencoded; charset=utf-8";
+inline constexpr const char* kFormContentTypeHeader = "Content-Type: application/x-www-form-urlencoded; charset=utf-8";
 
 /// Appends `&NAME=VALUE`.
-void add_field(std::string& form, std::string_view name, std::string_view value);
+void append_form_field(std::string& form, std::string_view name, std::string_view value);
 
 /// `path` is `ACCOUNT/NAME`. Each entry's tag is its id in the request.
 [[nodiscard]] transports::Request batch_request(const Address& address, const std::string& path,

@@ -20,8 +20,8 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::size_t kMostOwnHeaders = 64;
-constexpr std::size_t kLongestOwnName = 128;
+constexpr std::size_t kMaxEventHeaders = 64;
+constexpr std::size_t kMaxEventHeaderNameBytes = 128;
 
 bool has_header_prefix(std::string_view text, std::string_view front) {
   return same_header_name(text.substr(0, front.size()), front);
@@ -55,19 +55,19 @@ std::string_view mode_of(const Broker& broker, const Settings& settings) {
   return mode == "binary" && broker.lacks_headers != nullptr && broker.lacks_headers(settings) ? "structured" : mode;
 }
 
-std::string_view template_of(const Settings& settings, std::string_view option) {
+std::string_view template_in_option(const Settings& settings, std::string_view option) {
   return option.empty() ? std::string_view{} : settings.options.text(option);
 }
 
 std::string key_template_of(const Broker& broker, const Settings& settings) {
-  std::string text{template_of(settings, broker.key_option)};
+  std::string text{template_in_option(settings, broker.key_option)};
   if (!text.empty() && !settings.options.given(broker.key_option)) text += broker.default_key_suffix;
   return text;
 }
 
 /// Undoes the quoting of a column's text that was not JSON. A string whose content is JSON can't have come about that
 /// way, so it was in the column with its quotes.
-std::string column_text_of(const std::string& payload) {
+std::string original_column_text(const std::string& payload) {
   if (!payload.starts_with('"') || !payload.ends_with('"') || json_fault(payload)) return payload;
   std::string text = json_unquote(payload);
   return json_fault(text) ? text : payload;
@@ -92,11 +92,11 @@ MessageWriter::Mode MessageWriter::mode_named(std::string_view name) {
 MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
     : binding_(broker.binding),
       mode_(mode_named(mode_of(broker, settings))),
-      needs_topic_(broker.topic_option.empty()),
-      topic_(needs_topic_ ? settings.path : template_of(settings, broker.topic_option)),
-      routing_key_(template_of(settings, broker.routing_key_option)),
-      key_(key_template_of(broker, settings)),
-      id_(broker.id_option.empty() ? "{event_no}" : template_of(settings, broker.id_option)) {}
+      is_topic_from_url_path_(broker.topic_option.empty()),
+      topic_template_(is_topic_from_url_path_ ? settings.path : template_in_option(settings, broker.topic_option)),
+      routing_key_template_(template_in_option(settings, broker.routing_key_option)),
+      key_template_(key_template_of(broker, settings)),
+      id_template_(broker.id_option.empty() ? "{event_no}" : template_in_option(settings, broker.id_option)) {}
 
 EndpointFields MessageWriter::fields() const {
   return {address_uses_placeholder("{topic}"), address_uses_placeholder("{event_type}"),
@@ -109,10 +109,10 @@ bool MessageWriter::fields_determine_address() const {
 }
 
 Message MessageWriter::write(const Event& event, const transports::StoreIdentity& store) const {
-  Message message{.topic = topic_.fill(event, store, needs_topic_),
-                  .routing_key = routing_key_.fill(event, store),
-                  .key = key_.fill(event, store),
-                  .id = id_.fill(event, store),
+  Message message{.topic = topic_template_.fill(event, store, is_topic_from_url_path_),
+                  .routing_key = routing_key_template_.fill(event, store),
+                  .key = key_template_.fill(event, store),
+                  .id = id_template_.fill(event, store),
                   .type = event.event_type};
   if (message.topic.find('\0') != std::string::npos) throw InvalidEvent("topic", "its address holds a NUL character");
   if (mode_ == Mode::minimal) {
@@ -123,7 +123,7 @@ Message MessageWriter::write(const Event& event, const transports::StoreIdentity
     put_cloudevent(event, store.origin, message);
   else
     put_as_debezium(event, message);
-  if (event.event_headers) put_own_headers(event, message);
+  if (event.event_headers) put_event_headers(event, message);
   if (event.trace_id && header_named(message.headers, "traceparent") == message.headers.end())
     if (std::string parent = traceparent_of(event); !parent.empty())
       message.headers.emplace_back("traceparent", std::move(parent));
@@ -141,7 +141,7 @@ void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, 
   } else {
     message.body = body_of(event.event_payload);
     if (adds_origin) message.headers.emplace_back("waybillorigin", origin);
-    put_attributes(message);
+    attributes_to_binding_headers(message);
   }
 }
 
@@ -149,7 +149,7 @@ void MessageWriter::put_cloudevent(const Event& event, std::string_view origin, 
 /// number. A separate header for the origin would cost ten bytes more in MQTT.
 void MessageWriter::put_minimal(const Event& event, std::string_view origin, Message& message) const {
   require_json_payload(event);
-  message.headers.emplace_back("id", event.event_no + kBeforeOrigin + std::string{origin});
+  message.headers.emplace_back("id", event.event_no + kOriginSeparator + std::string{origin});
   std::optional<BinaryBody> binary = binary_body(event.event_payload);
   message.body = binary ? std::move(binary->bytes) : event.event_payload;
   if (binary) put_content_type(std::move(binary->content_type), message);
@@ -160,7 +160,7 @@ void MessageWriter::put_minimal(const Event& event, std::string_view origin, Mes
 void MessageWriter::put_as_debezium(const Event& event, Message& message) const {
   message.headers.emplace_back("id", event.event_no);
   std::optional<BinaryBody> binary = binary_body(event.event_payload);
-  message.body = binary ? std::move(binary->bytes) : column_text_of(event.event_payload);
+  message.body = binary ? std::move(binary->bytes) : original_column_text(event.event_payload);
   if (mode_ != Mode::debezium_json) return;
   if (binary || message.body != "null")
     message.body = transports::json_literal(binary ? base64_encode(message.body) : message.body);
@@ -176,7 +176,7 @@ void MessageWriter::put_content_type(std::string type, Message& message) const {
 }
 
 /// Turns the attributes that stand in the message's headers into the binding's.
-void MessageWriter::put_attributes(Message& message) const {
+void MessageWriter::attributes_to_binding_headers(Message& message) const {
   const auto found = header_named(message.headers, "datacontenttype");
   std::string type = std::move(found->second);
   message.headers.erase(found);
@@ -192,9 +192,10 @@ void MessageWriter::put_attributes(Message& message) const {
 }
 
 /// Adds the event's headers for consumers that don't know CloudEvents. Those left out are still among the attributes.
-void MessageWriter::put_own_headers(const Event& event, Message& message) const {
-  for (auto& [name, json] : json_fields(*event.event_headers, kMostOwnHeaders)) {
-    if (name.size() > kLongestOwnName || !transports::is_header_name(name) || is_reserved_header(name)) continue;
+void MessageWriter::put_event_headers(const Event& event, Message& message) const {
+  for (auto& [name, json] : json_fields(*event.event_headers, kMaxEventHeaders)) {
+    if (name.size() > kMaxEventHeaderNameBytes || !transports::is_header_name(name) || is_reserved_header(name))
+      continue;
     if (json == "null" || same_header_name(name, binding_.content_type)) continue;
     if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
     // The attribute holds the event number.

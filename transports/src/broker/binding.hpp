@@ -10,7 +10,7 @@
 namespace waybill::brokers {
 
 /// In `mode=minimal`, the header `id` is the event number, this character, and the origin, which can't contain it.
-inline constexpr char kBeforeOrigin = '~';
+inline constexpr char kOriginSeparator = '~';
 
 /// Turns events into a broker's messages by the protocol bindings of CloudEvents. Immutable and thread-safe.
 class MessageWriter {
@@ -31,22 +31,22 @@ class MessageWriter {
 
   [[nodiscard]] static Mode mode_named(std::string_view name);
   [[nodiscard]] bool address_uses_placeholder(std::string_view name) const {
-    return topic_.names(name) || routing_key_.names(name);
+    return topic_template_.has_placeholder(name) || routing_key_template_.has_placeholder(name);
   }
   void put_cloudevent(const Event& event, std::string_view origin, Message& message) const;
   void put_minimal(const Event& event, std::string_view origin, Message& message) const;
   void put_as_debezium(const Event& event, Message& message) const;
   void put_content_type(std::string type, Message& message) const;
-  void put_attributes(Message& message) const;
-  void put_own_headers(const Event& event, Message& message) const;
+  void attributes_to_binding_headers(Message& message) const;
+  void put_event_headers(const Event& event, Message& message) const;
 
   Binding binding_;
   Mode mode_;
-  bool needs_topic_;
-  NameTemplate topic_;
-  NameTemplate routing_key_;
-  NameTemplate key_;
-  NameTemplate id_;
+  bool is_topic_from_url_path_;
+  NameTemplate topic_template_;
+  NameTemplate routing_key_template_;
+  NameTemplate key_template_;
+  NameTemplate id_template_;
 };
 
 }  // namespace waybill::brokers

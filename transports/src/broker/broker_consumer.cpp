@@ -40,7 +40,7 @@ class ReconnectingConsumer final : public IConsumer {
     with_client([](IConsumer& client) { client.keep_alive(); });
   }
 
-  void set_room(std::size_t count) override { room_ = count; }
+  void set_room(std::size_t count) override { store_capacity_left_ = count; }
   [[nodiscard]] bool ready() const override { return connector_.client() != nullptr && connector_.client()->ready(); }
 
   [[nodiscard]] std::string trouble() const override {
@@ -61,18 +61,18 @@ class ReconnectingConsumer final : public IConsumer {
     IConsumer* client = connector_.client();
     if (client == nullptr) return;
     try {
-      client->set_room(room_);
+      client->set_room(store_capacity_left_);
       call(*client);
-      collect_from(*client);
+      copy_losses_and_checkpoint(*client);
     } catch (const TransportError& error) {
-      collect_from(*client);
+      copy_losses_and_checkpoint(*client);
       connector_.disconnect();
       throw TransportError(connector_.with_broker_address(error.what()));
     }
   }
 
   /// Copies the client's losses and checkpoint, which must survive when the client is destroyed after an error.
-  void collect_from(IConsumer& client) {
+  void copy_losses_and_checkpoint(IConsumer& client) {
     for (const Loss& loss : client.take_losses())
       losses_.push_back({loss.count, connector_.with_broker_address(loss.reason)});
     if (std::string checkpoint = client.checkpoint(); !checkpoint.empty())
@@ -80,7 +80,7 @@ class ReconnectingConsumer final : public IConsumer {
   }
 
   Connector<IConsumer> connector_;
-  std::size_t room_{std::numeric_limits<std::size_t>::max()};
+  std::size_t store_capacity_left_{std::numeric_limits<std::size_t>::max()};
   std::vector<Loss> losses_;
 };
 

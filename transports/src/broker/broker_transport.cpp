@@ -22,15 +22,15 @@ namespace waybill::brokers {
 namespace {
 
 /// Bodies are limited, since the relay, the message and the client library each hold a copy.
-constexpr std::size_t kMostBytesInFlight = std::size_t{4} << 20U;
+constexpr std::size_t kMaxBodyBytesInFlight = std::size_t{4} << 20U;
 /// Nothing can wake a producer, so it waits only briefly while a new event could be sent.
-constexpr std::chrono::milliseconds kFirstCollect{2};
-constexpr std::chrono::milliseconds kLongestCollect{25};
+constexpr std::chrono::milliseconds kInitialReceiptPollWait{2};
+constexpr std::chrono::milliseconds kMaxReceiptPollWait{25};
 /// Before a connection is given up, its other messages get at least so long to be confirmed.
-constexpr std::chrono::milliseconds kLastReceipts{250};
-constexpr std::size_t kMostSuspects = 20'000;
+constexpr std::chrono::milliseconds kReceiptGracePeriod{250};
+constexpr std::size_t kMaxSuspectEvents = 20'000;
 /// A connection that only waits for late receipts is closed after so long without an event. Probes come more often.
-constexpr std::chrono::minutes kLongestIdleConnection{10};
+constexpr std::chrono::minutes kMaxWaitForLateReceipts{10};
 
 /// Sends many messages without waiting, and ends each delivery when its receipt arrives. Thread-compatible.
 ///
@@ -50,7 +50,7 @@ class BrokerTransport final : public ITransport, private ISender {
   BrokerTransport(const Broker& broker, const Url& url, const OpenContext& context)
       : connector_(broker, broker.producer, url),
         writer_(broker, connector_.settings()),
-        read_identity_(transports::identity_of_store(context)) {}
+        read_identity_(transports::store_identity_reader(context)) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     return deliver_batch(*this, events, budget, timeout_);
@@ -62,26 +62,27 @@ class BrokerTransport final : public ITransport, private ISender {
   using Time = Clock::time_point;
 
   /// The state of an endpoint that has messages in flight.
-  struct EndpointLoad {
+  struct EndpointInFlight {
     std::size_t message_count{0};
     Time confirmed_at{};
   };
-  using EndpointLoads = std::map<Endpoint, EndpointLoad>;
+  using InFlightByEndpoint = std::map<Endpoint, EndpointInFlight>;
 
   /// A message whose receipt has not come.
   struct InFlightMessage {
     BegunEvent* delivery;
     Message message;
-    EndpointLoads::iterator load;
+    InFlightByEndpoint::iterator endpoint_entry;
     Time sent_at;
     Time deadline;
-    bool is_sent{false};  ///< If false, it waits until the receipts of `unanswered_` have come.
-    std::string name{};   ///< Its key for LateReceipts. It is set in `unanswered_`, where the pointers dangle.
+    bool is_sent{false};  ///< If false, it waits until the receipts of `awaiting_late_receipt_` have come.
+    std::string
+        name{};  ///< Its key for LateReceipts. It is set in `awaiting_late_receipt_`, where the pointers dangle.
   };
   using InFlightMessages = std::map<std::size_t, InFlightMessage>;  ///< By tag, so the oldest is first.
 
   [[nodiscard]] std::size_t slots() const override { return connector_.settings().in_flight; }
-  [[nodiscard]] EndpointFields shared_by() const override { return fields_; }
+  [[nodiscard]] EndpointFields shared_by() const override { return endpoint_fields_; }
 
   void advance(IWindow& window, Duration wait) override {
     window_ = &window;
@@ -89,7 +90,7 @@ class BrokerTransport final : public ITransport, private ISender {
       fill_slots();
       if (!in_flight_.empty()) await_receipts(wait);
     } catch (const TransportError& error) {
-      if (take_receipts()) lose_connection(error.what());
+      if (handle_collected_receipts()) handle_connection_loss(error.what());
     }
   }
 
@@ -102,24 +103,25 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// Returns whether one more message may be sent. Call it only while something is in flight, as it needs a client.
   [[nodiscard]] bool has_room() const {
-    return in_flight_.size() < slots() && bytes_in_flight_ < kMostBytesInFlight && unanswered_.empty() &&
+    return in_flight_.size() < slots() && bytes_in_flight_ < kMaxBodyBytesInFlight && awaiting_late_receipt_.empty() &&
            hold() == Hold::none;
   }
 
   [[nodiscard]] Hold hold() const { return connector_.client()->hold(); }
 
-  [[nodiscard]] bool may_begin(Time now) const {
+  [[nodiscard]] bool may_begin_next_event(Time now) const {
     if (in_flight_.empty()) return true;
     const InFlightMessage& oldest = in_flight_.begin()->second;
-    const Duration last_moment = std::min<Duration>(kLastReceipts, oldest.delivery->budget / 4);
+    const Duration last_moment = std::min<Duration>(kReceiptGracePeriod, oldest.delivery->budget / 4);
     return send_mode_ == SendMode::shared && has_room() && now < std::min(overdue_at(), oldest.deadline - last_moment);
   }
 
   void fill_slots() {
     if (in_flight_.empty()) send_mode_ = SendMode::shared;
-    if (in_flight_.empty() && !unanswered_.empty() && Clock::now() > last_gave_up_waiting_at_ + kLongestIdleConnection)
+    if (in_flight_.empty() && !awaiting_late_receipt_.empty() &&
+        Clock::now() > last_gave_up_waiting_at_ + kMaxWaitForLateReceipts)
       drop_connection();
-    for (const Time now = Clock::now(); may_begin(now);) {
+    for (const Time now = Clock::now(); may_begin_next_event(now);) {
       BegunEvent* next = window_->begin_next();
       if (next == nullptr) {
         if (in_flight_.empty() && !suspect_event_numbers_.empty()) suspect_event_numbers_.clear();
@@ -148,22 +150,22 @@ class BrokerTransport final : public ITransport, private ISender {
     } catch (const TransportError& error) {
       return window_->end(delivery, Outcome::unavailable(error.what()));
     }
-    if (late_receipts_.take(*delivery.event, message)) return window_->end(delivery, Outcome::delivered());
+    if (late_receipts_.consume_receipt(*delivery.event, message)) return window_->end(delivery, Outcome::delivered());
     if (is_suspect(delivery)) send_mode_ = SendMode::isolated;
-    for (const InFlightMessage* last = &hand_over(delivery, std::move(message)); last != nullptr;)
-      last = send_follower_of(*last);
+    for (const InFlightMessage* last = &pass_to_producer(delivery, std::move(message)); last != nullptr;)
+      last = send_next_of_aggregate(*last);
   }
 
   /// Sends the next event of the aggregate without waiting, if the client keeps it behind the last one.
-  const InFlightMessage* send_follower_of(const InFlightMessage& last) {
+  const InFlightMessage* send_next_of_aggregate(const InFlightMessage& last) {
     if (send_mode_ != SendMode::shared || !has_room()) return nullptr;
     const auto client_agrees = [&] {
-      must_followers_wait_ = !connector_.client()->keeps_order_behind(last.message);
-      return !must_followers_wait_;
+      was_pipelining_declined_ = !connector_.client()->keeps_order_behind(last.message);
+      return !was_pipelining_declined_;
     };
     // The client can be asked before or after a follower is begun. Asking first is wasted work for Kafka's client if
     // there is no follower, and beginning first is wasted if the client declines. So go by its last answer.
-    const bool asks_first = must_followers_wait_;
+    const bool asks_first = was_pipelining_declined_;
     if (asks_first && !client_agrees()) return nullptr;
     BegunEvent* next = window_->begin_follower(*last.delivery);
     if (next == nullptr) return nullptr;
@@ -171,7 +173,7 @@ class BrokerTransport final : public ITransport, private ISender {
       if (!is_suspect(*next) && (asks_first || client_agrees())) {
         Message message = writer_.write(*next->event, identity_);
         if (message.topic == last.message.topic && message.key == last.message.key)
-          return &hand_over(*next, std::move(message));
+          return &pass_to_producer(*next, std::move(message));
       }
     } catch (const InvalidEvent&) {  // NOLINT(bugprone-empty-catch): it is rejected when its turn has come.
     }
@@ -179,22 +181,23 @@ class BrokerTransport final : public ITransport, private ISender {
     return nullptr;
   }
 
-  const InFlightMessage& hand_over(BegunEvent& delivery, Message message) {
+  const InFlightMessage& pass_to_producer(BegunEvent& delivery, Message message) {
     const Time now = Clock::now();
-    const auto load = load_by_endpoint_.try_emplace(Endpoint::of(fields_, *delivery.event)).first;
-    ++load->second.message_count;
+    const auto endpoint_entry =
+        in_flight_by_endpoint_.try_emplace(Endpoint::of(endpoint_fields_, *delivery.event)).first;
+    ++endpoint_entry->second.message_count;
     bytes_in_flight_ += message.body.size();
-    auto& [tag, pending] =
-        *in_flight_.emplace_hint(in_flight_.end(), next_tag_++,
-                                 InFlightMessage{&delivery, std::move(message), load, now, now + delivery.budget});
+    auto& [tag, pending] = *in_flight_.emplace_hint(
+        in_flight_.end(), next_tag_++,
+        InFlightMessage{&delivery, std::move(message), endpoint_entry, now, now + delivery.budget});
     if (in_flight_.size() == 1) {
-      stale_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
+      idle_close_excused_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
       connector_.connect(delivery.budget);
       pending.sent_at = Clock::now();
       restart_receipt_timer(pending.sent_at);
     }
-    collect_wait_ = kFirstCollect;
-    pending.is_sent = unanswered_.empty();
+    receipt_poll_wait_ = kInitialReceiptPollWait;
+    pending.is_sent = awaiting_late_receipt_.empty();
     if (pending.is_sent) connector_.client()->send(tag, pending.message);
     return pending;
   }
@@ -204,26 +207,27 @@ class BrokerTransport final : public ITransport, private ISender {
   void await_receipts(Duration wait) {
     const Time now = Clock::now();
     wait = std::min<Duration>({wait, kInterruptLook, std::chrono::ceil<Duration>(give_up_at() - now)});
-    if (may_begin(now)) wait = std::min(wait, collect_wait_);
-    collect_wait_ = std::min<Duration>(2 * collect_wait_, kLongestCollect);
+    if (may_begin_next_event(now)) wait = std::min(wait, receipt_poll_wait_);
+    receipt_poll_wait_ = std::min<Duration>(2 * receipt_poll_wait_, kMaxReceiptPollWait);
     connector_.client()->collect(std::max(wait, Duration{0}), receipts_);
-    if (!take_receipts()) return;
-    if (is_delivery_interrupted()) return end_all(Outcome::not_attempted("the relay stopped"));
+    if (!handle_collected_receipts()) return;
+    if (is_delivery_interrupted()) return disconnect_and_end_all(Outcome::not_attempted("the relay stopped"));
     if (in_flight_.empty()) return;
-    if (unanswered_.empty() && !in_flight_.begin()->second.is_sent) return put_back(take_in_flight());
+    if (awaiting_late_receipt_.empty() && !in_flight_.begin()->second.is_sent)
+      return put_back(extract_in_flight_messages());
     if (hold() == Hold::quota)
       restart_receipt_timer(last_receipt_at_ = Clock::now());  // Silence counts from the pause's end.
     if (Clock::now() >= give_up_at()) end_overdue_deliveries();
   }
 
   /// Returns false if one of them says that the broker takes nothing, which ends the connection.
-  bool take_receipts() {
+  bool handle_collected_receipts() {
     if (receipts_.empty()) return true;
     const Time now = Clock::now();
     const std::size_t oldest = in_flight_.empty() ? 0 : in_flight_.begin()->first;
     std::optional<std::string> down;
     for (const Receipt& receipt : receipts_) {
-      if (auto late = unanswered_.extract(receipt.tag)) {
+      if (auto late = awaiting_late_receipt_.extract(receipt.tag)) {
         if (receipt.kind == Receipt::Kind::confirmed) late_receipts_.note_confirmed(std::move(late.mapped().name), now);
         if (receipt.kind == Receipt::Kind::no_broker) down = receipt.reason;
         restart_receipt_timer(now);
@@ -235,29 +239,30 @@ class BrokerTransport final : public ITransport, private ISender {
         down = receipt.reason;
         continue;
       }
-      take(receipt, found->second, now);
+      consume_receipt(receipt, found->second, now);
       bytes_in_flight_ -= found->second.message.body.size();
-      if (--found->second.load->second.message_count == 0) load_by_endpoint_.erase(found->second.load);
+      if (--found->second.endpoint_entry->second.message_count == 0)
+        in_flight_by_endpoint_.erase(found->second.endpoint_entry);
       in_flight_.erase(found);
     }
     receipts_.clear();
     last_receipt_at_ = now;
-    stale_until_ = {};
-    collect_wait_ = kFirstCollect;
+    idle_close_excused_until_ = {};
+    receipt_poll_wait_ = kInitialReceiptPollWait;
     if (!in_flight_.empty() && in_flight_.begin()->first != oldest) restart_receipt_timer(now);
-    if (down) lose_connection(*down);
+    if (down) handle_connection_loss(*down);
     return !down;
   }
 
-  void take(const Receipt& receipt, const InFlightMessage& pending, Time now) {
+  void consume_receipt(const Receipt& receipt, const InFlightMessage& pending, Time now) {
     BegunEvent& delivery = *pending.delivery;
     if (send_mode_ == SendMode::isolated && receipt.kind != Receipt::Kind::again)
       suspect_event_numbers_.erase(delivery.event->event_no);
     switch (receipt.kind) {
       case Receipt::Kind::confirmed:
-        has_reported_partition_ = false;
-        pending.load->second.confirmed_at = now;
-        resends_.note_confirmed(pending.load->first, delivery.event->event_no);
+        reported_partition_outage_ = false;
+        pending.endpoint_entry->second.confirmed_at = now;
+        resend_policy_.note_confirmed(pending.endpoint_entry->first, delivery.event->event_no);
         return window_->end(delivery, Outcome::delivered());
       case Receipt::Kind::suspect:
         if (send_mode_ != SendMode::isolated) return put_back_suspect(delivery);
@@ -279,10 +284,10 @@ class BrokerTransport final : public ITransport, private ISender {
   /// Reporting each such failure would pause the whole topic. So only the first since the last confirmation is reported
   /// as `unavailable`, which tells the relay the reason.
   [[nodiscard]] Outcome outcome_of_unavailable_partition(const std::string& reason) {
-    if (std::exchange(has_reported_partition_, true))
+    if (std::exchange(reported_partition_outage_, true))
       return {Outcome::Kind::not_attempted, connector_.with_broker_address(reason), timeout_};
     Outcome outcome = Outcome::unavailable(connector_.with_broker_address(reason));
-    outcome.endpoint = fields_;
+    outcome.endpoint = endpoint_fields_;
     outcome.in_doubt = outcome.never_counts = true;
     return outcome;
   }
@@ -291,11 +296,11 @@ class BrokerTransport final : public ITransport, private ISender {
   /// learn of an outage only after twice that time.
   [[nodiscard]] bool should_resend(const InFlightMessage& pending, Time now) {
     return now - pending.sent_at < timeout_ / 4 &&
-           resends_.grant(pending.load->first, pending.delivery->event->event_no);
+           resend_policy_.note_failure_and_may_resend(pending.endpoint_entry->first, pending.delivery->event->event_no);
   }
 
   void put_back_suspect(BegunEvent& delivery) {
-    if (suspect_event_numbers_.size() >= kMostSuspects)
+    if (suspect_event_numbers_.size() >= kMaxSuspectEvents)
       suspect_event_numbers_.clear();  // Those that another relay has taken would stay.
     suspect_event_numbers_.insert(delivery.event->event_no);
     window_->put_back(delivery);
@@ -305,7 +310,7 @@ class BrokerTransport final : public ITransport, private ISender {
   /// alone. The outcome is then marked as possibly the event's fault, and costs an attempt if others get through.
   [[nodiscard]] Outcome outcome_of_refusal(const std::string& reason) const {
     Outcome outcome = Outcome::unavailable(connector_.with_broker_address(reason));
-    outcome.endpoint = fields_;
+    outcome.endpoint = endpoint_fields_;
     outcome.in_doubt = !writer_.fields_determine_address();
     return outcome;
   }
@@ -313,19 +318,19 @@ class BrokerTransport final : public ITransport, private ISender {
   // Time limits
 
   void restart_receipt_timer(Time now) {
-    oldest_message_since_ = now;
+    receipt_timer_start_ = now;
     longest_receipt_wait_ = {};
   }
 
   /// A message's time counts from when none before it is in flight, since on a slow link it waits behind those.
-  [[nodiscard]] Time overdue_at() const { return oldest_message_since_ + timeout_; }
+  [[nodiscard]] Time overdue_at() const { return receipt_timer_start_ + timeout_; }
 
   /// Returns when to stop waiting for the oldest message. A producer can't withdraw one message, so giving up ends all
   /// that are in flight, and those may then arrive twice. So the wait goes on while receipts keep coming at their usual
   /// pace, up to the oldest message's deadline.
   [[nodiscard]] Time give_up_at() const {
     const auto moment =
-        std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kLastReceipts, 2 * longest_receipt_wait_));
+        std::min<Clock::duration>(timeout_, std::max<Clock::duration>(kReceiptGracePeriod, 2 * longest_receipt_wait_));
     const Time quiet = std::max(last_receipt_at_, in_flight_.rbegin()->second.sent_at) + moment;
     return std::min(in_flight_.begin()->second.deadline, std::max(overdue_at(), quiet));
   }
@@ -335,7 +340,7 @@ class BrokerTransport final : public ITransport, private ISender {
     const InFlightMessage& oldest = in_flight_.begin()->second;
     const bool is_silent = now >= overdue_at();
     const bool lacked_time =
-        !is_silent && last_receipt_at_ >= oldest.sent_at && now - oldest_message_since_ < oldest.delivery->budget / 2;
+        !is_silent && last_receipt_at_ >= oldest.sent_at && now - receipt_timer_start_ < oldest.delivery->budget / 2;
     const std::string trouble = connector_.client()->trouble();
     const std::string reason = connector_.with_broker_address(
         (is_silent ? "no confirmation within " + format_duration(timeout_) : "no confirmation in time") +
@@ -349,7 +354,7 @@ class BrokerTransport final : public ITransport, private ISender {
         overdue.emplace_back(pending.delivery, lacked_time ? Outcome::not_attempted("its time was up on a slow link")
                                                            : outcome_without_receipt(pending, reason));
     if (lacked_time || hold() != Hold::none)
-      leave_unanswered(now);
+      keep_for_late_receipts(now);
     else
       drop_connection();
     // Put the recent ones back first, so that they are released with the rest if an outcome below pauses the endpoint.
@@ -359,12 +364,12 @@ class BrokerTransport final : public ITransport, private ISender {
 
   /// Keeps the connection open for the receipts of messages whose deliveries have run out of time. The broker is alive,
   /// so those receipts will come.
-  void leave_unanswered(Time now) {
-    InFlightMessages messages = take_in_flight();
+  void keep_for_late_receipts(Time now) {
+    InFlightMessages messages = extract_in_flight_messages();
     std::erase_if(messages, [](const auto& one) { return !one.second.is_sent; });
     for (auto& [tag, pending] : messages)
-      pending.name = LateReceipts::name_of(*pending.delivery->event, pending.message);
-    unanswered_.merge(messages);  // The messages keep their addresses.
+      pending.name = LateReceipts::message_key(*pending.delivery->event, pending.message);
+    awaiting_late_receipt_.merge(messages);  // The messages keep their addresses.
     last_gave_up_waiting_at_ = now;
   }
 
@@ -372,22 +377,23 @@ class BrokerTransport final : public ITransport, private ISender {
   /// endpoint has confirmed other messages meanwhile, only a part of it is failing, such as a partition, and only this
   /// event waits.
   [[nodiscard]] Outcome outcome_without_receipt(const InFlightMessage& pending, const std::string& reason) const {
-    if (pending.load->second.confirmed_at >= pending.sent_at) return {Outcome::Kind::not_attempted, reason, timeout_};
+    if (pending.endpoint_entry->second.confirmed_at >= pending.sent_at)
+      return {Outcome::Kind::not_attempted, reason, timeout_};
     Outcome silent = Outcome::unavailable(reason);
-    silent.endpoint = fields_;
-    silent.maybe_all = fields_.any();
+    silent.endpoint = endpoint_fields_;
+    silent.maybe_all = endpoint_fields_.any();
     return silent;
   }
 
   // The end of a connection
 
   /// With nothing in flight nothing is lost: the next message gets a new connection.
-  void lose_connection(const std::string& reason) {
+  void handle_connection_loss(const std::string& reason) {
     const Time now = Clock::now();
     // The oldest message stands for all. A failure to connect is an outage at once.
-    if (!in_flight_.empty() && now >= stale_until_ &&
+    if (!in_flight_.empty() && now >= idle_close_excused_until_ &&
         (connector_.client() == nullptr || !should_resend(in_flight_.begin()->second, now)))
-      return end_all(Outcome::unavailable(connector_.with_broker_address(reason)));
+      return disconnect_and_end_all(Outcome::unavailable(connector_.with_broker_address(reason)));
     put_back(drop_connection());
   }
 
@@ -396,19 +402,19 @@ class BrokerTransport final : public ITransport, private ISender {
                   [&](const auto& one) { window_->put_back(*one.second.delivery); });
   }
 
-  void end_all(const Outcome& outcome) {
+  void disconnect_and_end_all(const Outcome& outcome) {
     for (const auto& [tag, pending] : drop_connection()) window_->end(*pending.delivery, outcome);
   }
 
   InFlightMessages drop_connection() {
     connector_.disconnect();
-    unanswered_.clear();
-    return take_in_flight();
+    awaiting_late_receipt_.clear();
+    return extract_in_flight_messages();
   }
 
   /// Removes and returns all messages in flight. Their iterators into the endpoints' states are no longer valid.
-  InFlightMessages take_in_flight() {
-    load_by_endpoint_.clear();
+  InFlightMessages extract_in_flight_messages() {
+    in_flight_by_endpoint_.clear();
     bytes_in_flight_ = 0;
     return std::exchange(in_flight_, {});
   }
@@ -420,34 +426,34 @@ class BrokerTransport final : public ITransport, private ISender {
   InFlightMessages in_flight_;  ///< The client may refer to the messages, so they end after the connector.
   /// Messages that were sent, but whose events have gone back to the store. Until their receipts have come, one event
   /// waits and nothing is sent.
-  InFlightMessages unanswered_;
+  InFlightMessages awaiting_late_receipt_;
   Connector<IProducer> connector_;
   const MessageWriter writer_;
-  const EndpointFields fields_{writer_.fields()};
+  const EndpointFields endpoint_fields_{writer_.fields()};
   const Duration timeout_{connector_.settings().timeout};
   std::function<transports::StoreIdentity()> read_identity_;  ///< It is empty once that is known.
   transports::StoreIdentity identity_;
 
   IWindow* window_{nullptr};
-  EndpointLoads load_by_endpoint_;
+  InFlightByEndpoint in_flight_by_endpoint_;
   std::size_t next_tag_{0};
   std::size_t bytes_in_flight_{0};
   std::vector<Receipt> receipts_;
-  Duration collect_wait_{kFirstCollect};
-  bool must_followers_wait_{false};  ///< The client's last answer was that a follower must wait.
+  Duration receipt_poll_wait_{kInitialReceiptPollWait};
+  bool was_pipelining_declined_{false};  ///< The client's last answer was that a follower must wait.
 
   std::unordered_set<std::string> suspect_event_numbers_;
   SendMode send_mode_{SendMode::shared};
-  ResendPolicy resends_;
+  ResendPolicy resend_policy_;
   LateReceipts late_receipts_;
-  bool has_reported_partition_{false};
+  bool reported_partition_outage_{false};
 
   Time last_receipt_at_{};
-  Time last_gave_up_waiting_at_{};  ///< An event last gave up waiting for `unanswered_` then.
-  Time oldest_message_since_{};
+  Time last_gave_up_waiting_at_{};  ///< An event last gave up waiting for `awaiting_late_receipt_` then.
+  Time receipt_timer_start_{};
   Clock::duration
-      longest_receipt_wait_{};  ///< The longest that a receipt was waited for, since `oldest_message_since_`.
-  Time stale_until_{};          ///< A connection that the broker closed while it was idle fails before this time.
+      longest_receipt_wait_{};       ///< The longest that a receipt was waited for, since `receipt_timer_start_`.
+  Time idle_close_excused_until_{};  ///< A connection that the broker closed while it was idle fails before this time.
 };
 
 }  // namespace

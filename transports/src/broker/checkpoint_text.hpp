@@ -18,7 +18,7 @@ namespace waybill::brokers {
 using detail::cut_word;
 
 /// Returns the number that the text begins with, or 0.
-[[nodiscard]] inline std::uint64_t number_in(std::string_view text) {
+[[nodiscard]] inline std::uint64_t leading_number_or_zero(std::string_view text) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;

@@ -14,30 +14,30 @@ namespace waybill::brokers {
 /// Counts down to a deadline on the steady clock.
 class Countdown {
  public:
-  explicit Countdown(Duration length) : end_(std::chrono::steady_clock::now() + length) {}
+  explicit Countdown(Duration length) : deadline_(std::chrono::steady_clock::now() + length) {}
   [[nodiscard]] Duration left() const {
-    return std::max(Duration{0}, std::chrono::ceil<Duration>(end_ - std::chrono::steady_clock::now()));
+    return std::max(Duration{0}, std::chrono::ceil<Duration>(deadline_ - std::chrono::steady_clock::now()));
   }
-  [[nodiscard]] bool over() const { return left() == Duration{0}; }
+  [[nodiscard]] bool has_expired() const { return left() == Duration{0}; }
 
  private:
-  std::chrono::steady_clock::time_point end_;
+  std::chrono::steady_clock::time_point deadline_;
 };
 
 /// Refers to a message whose receipt has not come yet.
-struct Unconfirmed {
+struct UnconfirmedMessage {
   std::size_t tag{0};
   const Message* message{nullptr};
 };
 
 /// The result is rounded up.
-[[nodiscard]] inline int whole_milliseconds(Duration length) {
+[[nodiscard]] inline int ceil_milliseconds(Duration length) {
   return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(length).count());
 }
 
 /// Implements Broker::Side::connect for a client of one host, by trying each host until one accepts.
 template <class Interface, class Client>
-[[nodiscard]] std::unique_ptr<Interface> connect_to_any(const Settings& settings) {
+[[nodiscard]] std::unique_ptr<Interface> connect_to_any_host(const Settings& settings) {
   std::string reasons;
   for (const Host& host : settings.hosts) {
     try {

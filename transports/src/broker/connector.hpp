@@ -27,7 +27,7 @@ class Connector {
   /// Throws ConfigError.
   Connector(const Broker& broker, const Broker::Side<Client>& side, Url url)
       : broker_(broker), connect_(side.connect), url_(std::move(url)), settings_(settings_of(broker, kRole, url_)) {}
-  ~Connector() { drop(); }
+  ~Connector() { release_client_and_attempt(); }
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
@@ -41,7 +41,7 @@ class Connector {
   /// Returns the client, after connecting if necessary. Throws TransportError.
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
-    if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.over())) begin();
+    if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.has_expired())) begin();
     // The connector waits a little longer than the client, whose own error says more.
     if (!attempt_ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
       throw TransportError(std::string{error_marks::kNoConnection} + " within " +
@@ -54,7 +54,7 @@ class Connector {
 
   /// Drops a client that has failed. An attempt to connect that is still running goes on.
   void disconnect() {
-    if (client() != nullptr) drop();
+    if (client() != nullptr) release_client_and_attempt();
   }
 
   /// Returns the reason with the broker's name and address in front.
@@ -67,21 +67,21 @@ class Connector {
  private:
   static constexpr Role kRole = std::is_same_v<Client, IProducer> ? Role::producer : Role::consumer;
 
-  struct Attempt {
+  struct ConnectAttempt {
     Settings settings;
     std::unique_ptr<Client> client{};
     std::string failure{};
     std::promise<void> end{};
-    std::future<void> ended{end.get_future()};
+    std::future<void> completion{end.get_future()};
   };
 
   [[nodiscard]] bool attempt_ends_within(Duration wait) const {
-    return attempt_->ended.wait_for(wait) == std::future_status::ready;
+    return attempt_->completion.wait_for(wait) == std::future_status::ready;
   }
 
-  [[nodiscard]] Duration longest_attempt() const { return 5 * settings_.connect_timeout; }
+  [[nodiscard]] Duration max_attempt_duration() const { return 5 * settings_.connect_timeout; }
 
-  void drop() {
+  void release_client_and_attempt() {
     if (thread_.joinable() && attempt_ends_within(Duration{0})) thread_.join();
     if (kRole == Role::consumer && client() != nullptr) close_with_timeout();
     if (thread_.joinable()) thread_.detach();
@@ -93,29 +93,31 @@ class Connector {
   void close_with_timeout() {
     try {
       attempt_->end = {};
-      attempt_->ended = attempt_->end.get_future();
+      attempt_->completion = attempt_->end.get_future();
       std::thread closer = detail::start_thread([attempt = attempt_] {
         attempt->client.reset();
         attempt->end.set_value();
       });
-      attempt_ends_within(settings_.timeout + longest_attempt()) ? closer.join() : closer.detach();
+      attempt_ends_within(settings_.timeout + max_attempt_duration()) ? closer.join() : closer.detach();
     } catch (const std::exception&) {
       attempt_->client.reset();  // The system has no thread to spare.
     }
   }
 
   void begin() {
-    drop();
+    release_client_and_attempt();
     try {
-      attempt_ = std::make_shared<Attempt>(Attempt{settings_of(broker_, kRole, url_)});  // Files are reread.
+      attempt_ =
+          std::make_shared<ConnectAttempt>(ConnectAttempt{settings_of(broker_, kRole, url_)});  // Files are reread.
     } catch (const ConfigError& error) {
       throw TransportError(error.what());
     }
     attempt_->settings.reader = settings_.reader;
     attempt_->settings.checkpoint = settings_.checkpoint;
     std::vector<Host>& hosts = attempt_->settings.hosts;  // one that hangs must not always be the first
-    std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempts_++ % hosts.size()), hosts.end());
-    attempt_deadline_ = Countdown{longest_attempt()};
+    std::rotate(hosts.begin(), hosts.begin() + static_cast<std::ptrdiff_t>(attempt_count_++ % hosts.size()),
+                hosts.end());
+    attempt_deadline_ = Countdown{max_attempt_duration()};
     thread_ = detail::start_thread([attempt = attempt_, open = connect_] {
       try {
         run_password_command(attempt->settings);
@@ -131,10 +133,10 @@ class Connector {
   std::unique_ptr<Client> (*connect_)(const Settings&);
   Url url_;
   Settings settings_;
-  std::shared_ptr<Attempt> attempt_;
+  std::shared_ptr<ConnectAttempt> attempt_;
   std::thread thread_;
   Countdown attempt_deadline_{Duration{0}};  ///< When it is over, the running attempt is abandoned.
-  std::size_t attempts_{0};
+  std::size_t attempt_count_{0};
 };
 
 }  // namespace waybill::brokers

@@ -24,23 +24,23 @@ class CurlSocket {
       : error_suffix_(std::move(error_suffix)) {
     if (!curl_) fail("libcurl does not start");
     const Tls& tls = settings.tls;
-    set(CURLOPT_URL, ((tls.on ? "https://" : "http://") + address).c_str());
-    set(CURLOPT_CONNECT_ONLY, 1L);
-    set(CURLOPT_PROXY, "");
-    set(CURLOPT_NOSIGNAL, 1L);
-    set(CURLOPT_ERRORBUFFER, error_.data());
-    set(CURLOPT_CONNECTTIMEOUT_MS, long{whole_milliseconds(settings.connect_timeout)});
-    set(CURLOPT_SSL_ENABLE_ALPN, 0L);
-    set(CURLOPT_SSL_VERIFYPEER, tls.verify ? 1L : 0L);
-    set(CURLOPT_SSL_VERIFYHOST, tls.verify ? 2L : 0L);
+    set_curl_option(CURLOPT_URL, ((tls.on ? "https://" : "http://") + address).c_str());
+    set_curl_option(CURLOPT_CONNECT_ONLY, 1L);
+    set_curl_option(CURLOPT_PROXY, "");
+    set_curl_option(CURLOPT_NOSIGNAL, 1L);
+    set_curl_option(CURLOPT_ERRORBUFFER, curl_error_buffer_.data());
+    set_curl_option(CURLOPT_CONNECTTIMEOUT_MS, long{ceil_milliseconds(settings.connect_timeout)});
+    set_curl_option(CURLOPT_SSL_ENABLE_ALPN, 0L);
+    set_curl_option(CURLOPT_SSL_VERIFYPEER, tls.verify ? 1L : 0L);
+    set_curl_option(CURLOPT_SSL_VERIFYHOST, tls.verify ? 2L : 0L);
     if (!tls.ca_file.empty()) {
-      set(CURLOPT_CAINFO, tls.ca_file.c_str());
-      set(CURLOPT_CAPATH, nullptr);  // else the system's authorities are trusted as well
+      set_curl_option(CURLOPT_CAINFO, tls.ca_file.c_str());
+      set_curl_option(CURLOPT_CAPATH, nullptr);  // else the system's authorities are trusted as well
     }
-    if (!tls.cert_file.empty()) set(CURLOPT_SSLCERT, tls.cert_file.c_str());
-    if (!tls.key_file.empty()) set(CURLOPT_SSLKEY, tls.key_file.c_str());
-    require(curl_easy_perform(curl_.get()));
-    require(curl_easy_getinfo(curl_.get(), CURLINFO_ACTIVESOCKET, &socket_));
+    if (!tls.cert_file.empty()) set_curl_option(CURLOPT_SSLCERT, tls.cert_file.c_str());
+    if (!tls.key_file.empty()) set_curl_option(CURLOPT_SSLKEY, tls.key_file.c_str());
+    throw_on_curl_error(curl_easy_perform(curl_.get()));
+    throw_on_curl_error(curl_easy_getinfo(curl_.get(), CURLINFO_ACTIVESOCKET, &socket_));
   }
   CurlSocket(const CurlSocket&) = delete;
   CurlSocket& operator=(const CurlSocket&) = delete;
@@ -55,7 +55,7 @@ class CurlSocket {
       std::size_t sent = 0;
       const CURLcode code = curl_easy_send(curl_.get(), unsent_bytes_.data(), unsent_bytes_.size(), &sent);
       if (code == CURLE_AGAIN) return {socket_, POLLIN | POLLOUT, 0};
-      require(code);
+      throw_on_curl_error(code);
       unsent_bytes_.remove_prefix(sent);
     }
     return {socket_, POLLIN, 0};
@@ -67,26 +67,26 @@ class CurlSocket {
     std::size_t size = 0;
     const CURLcode code = curl_easy_recv(curl_.get(), read_buffer_.data(), read_buffer_.size(), &size);
     if (code == CURLE_AGAIN) return {};
-    require(code);
+    throw_on_curl_error(code);
     if (size == 0) fail("the server closed the connection");
     return {read_buffer_.data(), size};
   }
 
  private:
   template <class Value>
-  void set(CURLoption option, Value value) {
-    require(curl_easy_setopt(curl_.get(), option, value));
+  void set_curl_option(CURLoption option, Value value) {
+    throw_on_curl_error(curl_easy_setopt(curl_.get(), option, value));
   }
 
-  void require(CURLcode code) const {
+  void throw_on_curl_error(CURLcode code) const {
     if (code == CURLE_COULDNT_CONNECT) fail("can't connect");  // libcurl's text differs each time
-    if (code != CURLE_OK) fail(error_[0] != '\0' ? error_.data() : curl_easy_strerror(code));
+    if (code != CURLE_OK) fail(curl_error_buffer_[0] != '\0' ? curl_error_buffer_.data() : curl_easy_strerror(code));
   }
 
   [[noreturn]] void fail(const std::string& reason) const { throw TransportError(reason + error_suffix_); }
 
   std::string error_suffix_;
-  std::array<char, CURL_ERROR_SIZE> error_{};
+  std::array<char, CURL_ERROR_SIZE> curl_error_buffer_{};
   std::unique_ptr<CURL, void (*)(CURL*)> curl_{curl_easy_init(), curl_easy_cleanup};
   curl_socket_t socket_{CURL_SOCKET_BAD};
   std::string queued_output_;

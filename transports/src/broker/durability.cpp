@@ -15,7 +15,7 @@ namespace waybill::brokers {
 namespace {
 
 // QoS 1, publisher confirms, persistent delivery and acks=all are not looked for: no URL can turn them off.
-void examine_options(std::string_view scheme, const Options& options, Durability& report) {
+void check_url_durability(std::string_view scheme, const Options& options, DurabilityReport& report) {
   if (scheme == "redis" && options.integer("maxlen") > 0)
     report.warn("maxlen deletes a stream's oldest entries, read or not", "leave it out, and XTRIM what has been read");
   if (scheme == "nats" && !options.text("message_id").empty() &&
@@ -35,32 +35,32 @@ void examine_options(std::string_view scheme, const Options& options, Durability
   report.note("a message survives a crash only if the broker has saved it, which MQTT can't ask about");
 }
 
-using Examine = void (*)(const Settings&, Durability&);
+using DurabilityCheck = void (*)(const Settings&, DurabilityReport&);
 
 // The list is not part of Broker, so that a program without `setup` does not link these functions.
-Examine examination_of([[maybe_unused]] std::string_view scheme) {
+DurabilityCheck durability_check_for([[maybe_unused]] std::string_view scheme) {
 #ifdef WAYBILL_WITH_KAFKA
-  if (scheme == "kafka") return examine_kafka;
+  if (scheme == "kafka") return check_kafka_durability;
 #endif
 #ifdef WAYBILL_WITH_NATS
-  if (scheme == "nats") return examine_nats;
+  if (scheme == "nats") return check_nats_durability;
 #endif
 #ifdef WAYBILL_WITH_REDIS
-  if (scheme == "redis") return examine_redis;
+  if (scheme == "redis") return check_redis_durability;
 #endif
 #ifdef WAYBILL_WITH_ROCKETMQ
-  if (scheme == "rocketmq") return examine_rocketmq;
+  if (scheme == "rocketmq") return check_rocketmq_durability;
 #endif
   return nullptr;
 }
 
-void examine_broker(const Broker& broker, Url url, Durability& report) try {
+void check_broker_durability(const Broker& broker, Url url, DurabilityReport& report) try {
 #ifdef WAYBILL_WITH_SHAPING
   transports::check_and_remove_shaping(url);
 #endif
   Settings settings = settings_of(broker, Role::producer, url);
-  examine_options(broker.scheme, settings.options, report);
-  const Examine examine = examination_of(broker.scheme);
+  check_url_durability(broker.scheme, settings.options, report);
+  const DurabilityCheck examine = durability_check_for(broker.scheme);
   if (examine == nullptr) return;
   run_password_command(settings);
   examine(settings, report);
@@ -90,8 +90,8 @@ std::vector<Finding> durability_findings(std::string_view text) {
   const brokers::Broker* broker = brokers::find_broker(text.substr(0, text.find(':')));
   if (broker == nullptr) return {};
   const Url url = Url::parse(text);
-  brokers::Durability report;
-  brokers::examine_broker(*broker, url, report);
+  brokers::DurabilityReport report;
+  brokers::check_broker_durability(*broker, url, report);
   const std::string where =
       std::string{broker->name} + " at " + url.host + (url.port ? ':' + std::to_string(*url.port) : "");
   for (Finding& finding : report.findings) finding.detail = printable_line(where + ": " + finding.detail);

@@ -12,7 +12,7 @@
 namespace waybill::brokers {
 
 /// Returns the URL with the confirmation that a preset asks for, unless it names one itself. Throws ConfigError.
-[[nodiscard]] inline std::string with_safe_confirmation(const std::string& text) {
+[[nodiscard]] inline std::string with_redis_replicas_all(const std::string& text) {
   Url url = Url::parse(text);
   if ((url.scheme != "redis" && url.scheme != "rediss") || url.option("replicas") != nullptr) return text;
   url.query.emplace_back("replicas", "all");
@@ -20,7 +20,7 @@ namespace waybill::brokers {
 }
 
 /// Collects the findings about one broker.
-struct Durability {
+struct DurabilityReport {
   /// Adds a setting that loses events, with its remedy.
   void warn(std::string detail, std::string advice) {
     findings.push_back({Finding::Level::warning, "durability", std::move(detail), std::move(advice)});
@@ -35,9 +35,9 @@ struct Durability {
 [[nodiscard]] std::string glob_of_address(std::string_view address);
 
 // These ask the broker, and throw TransportError. Each is defined if its broker is built.
-void examine_kafka(const Settings& settings, Durability& report);
-void examine_nats(const Settings& settings, Durability& report);
-void examine_redis(const Settings& settings, Durability& report);
-void examine_rocketmq(const Settings& settings, Durability& report);
+void check_kafka_durability(const Settings& settings, DurabilityReport& report);
+void check_nats_durability(const Settings& settings, DurabilityReport& report);
+void check_redis_durability(const Settings& settings, DurabilityReport& report);
+void check_rocketmq_durability(const Settings& settings, DurabilityReport& report);
 
 }  // namespace waybill::brokers

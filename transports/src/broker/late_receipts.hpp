@@ -18,7 +18,7 @@ class LateReceipts {
   using Time = std::chrono::steady_clock::time_point;
 
   /// An event number alone would not do, since it is free again once its event is deleted.
-  [[nodiscard]] static std::string name_of(const Event& event, const Message& message) {
+  [[nodiscard]] static std::string message_key(const Event& event, const Message& message) {
     return std::to_string(event.id) + ' ' + event.event_no + ' ' +
            fingerprint_of({message.topic, message.routing_key, message.key, message.type, message.body});
   }
@@ -26,7 +26,7 @@ class LateReceipts {
   void note_confirmed(std::string name, Time now) { confirmed_at_[std::move(name)] = now; }
 
   /// Returns whether the broker has this message already. Each receipt counts once.
-  [[nodiscard]] bool take(const Event& event, const Message& message) {
+  [[nodiscard]] bool consume_receipt(const Event& event, const Message& message) {
     if (confirmed_at_.empty()) return false;
     const Time now = std::chrono::steady_clock::now();
     const auto is_stale = [now](Time time) { return now - time > kReceiptLifetime; };
@@ -34,7 +34,7 @@ class LateReceipts {
       std::erase_if(confirmed_at_, [&](const auto& one) { return is_stale(one.second); });
       last_pruned_at_ = now;
     }
-    const auto found = confirmed_at_.extract(name_of(event, message));
+    const auto found = confirmed_at_.extract(message_key(event, message));
     return found && !is_stale(found.mapped());
   }
 

@@ -7,7 +7,7 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::string_view kPlacePrefix = "waybill";
+constexpr std::string_view kPositionTextPrefix = "waybill";
 
 template <class Number>
 bool consume_decimal(std::string_view& text, Number& number) {
@@ -18,26 +18,26 @@ bool consume_decimal(std::string_view& text, Number& number) {
 
 }  // namespace
 
-std::string LogPlace::text() const {
-  return std::string{kPlacePrefix} + ' ' + std::to_string(next) +
-         (landmark ? ' ' + std::to_string(landmark->offset) + ' ' + landmark->position : "");
+std::string PartitionPosition::text() const {
+  return std::string{kPositionTextPrefix} + ' ' + std::to_string(next) +
+         (last_read ? ' ' + std::to_string(last_read->offset) + ' ' + last_read->position : "");
 }
 
-std::optional<LogPlace> LogPlace::parse(std::string_view text) {
-  LogPlace place;
-  if (cut_word(text, ' ') != kPlacePrefix || !consume_decimal(text, place.next) || place.next < kOldest)
+std::optional<PartitionPosition> PartitionPosition::parse(std::string_view text) {
+  PartitionPosition place;
+  if (cut_word(text, ' ') != kPositionTextPrefix || !consume_decimal(text, place.next) || place.next < kOldestOffset)
     return std::nullopt;
   if (text.empty()) return place;
-  Landmark landmark;
-  if (!consume_decimal(text, landmark.offset) || landmark.offset < 0 || landmark.offset >= place.next)
+  LastReadMessage last_read;
+  if (!consume_decimal(text, last_read.offset) || last_read.offset < 0 || last_read.offset >= place.next)
     return std::nullopt;
-  landmark.position = text;
-  place.landmark = std::move(landmark);
+  last_read.position = text;
+  place.last_read = std::move(last_read);
   return place;
 }
 
 // The text has the owner's line, and then for each name a line followed by an indented one for each of its places.
-std::string checkpoint_of(const LogPlaces& places, std::string_view owner) {
+std::string format_partition_checkpoint(const PositionsByTopic& places, std::string_view owner) {
   std::string text = std::string{owner} + '\n';
   for (const auto& [name, numbered] : places) {
     text += name + '\n';
@@ -46,16 +46,16 @@ std::string checkpoint_of(const LogPlaces& places, std::string_view owner) {
   return text;
 }
 
-LogPlaces places_of(std::string_view checkpoint, std::string_view owner) {
-  LogPlaces places;
+PositionsByTopic parse_partition_checkpoint(std::string_view checkpoint, std::string_view owner) {
+  PositionsByTopic places;
   if (cut_word(checkpoint, '\n') != owner) return places;
-  for (LogPlaces::mapped_type* numbered = nullptr; !checkpoint.empty();) {
+  for (PositionsByTopic::mapped_type* numbered = nullptr; !checkpoint.empty();) {
     std::string_view line = cut_word(checkpoint, '\n');
     std::int32_t number = 0;
     if (const std::string_view name = cut_word(line, ' '); !name.empty())
       numbered = &places[std::string{name}];
     else if (numbered != nullptr && consume_decimal(line, number))
-      if (auto place = LogPlace::parse(line)) numbered->emplace(number, std::move(*place));
+      if (auto place = PartitionPosition::parse(line)) numbered->emplace(number, std::move(*place));
   }
   return places;
 }
@@ -65,7 +65,7 @@ Loss loss_to_retention(const std::string& log, std::int64_t first, std::int64_t 
                                                        " to " + std::to_string(end - 1) + " before they were read"};
 }
 
-Loss loss_of_topic(const std::string& topic) {
+Loss loss_to_recreated_topic(const std::string& topic) {
   return {std::nullopt, "topic '" + topic +
                             "' no longer holds what was read last, as when it was made anew or cut short, so it is "
                             "read from its start; what was unread before that is gone"};

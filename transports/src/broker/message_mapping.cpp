@@ -22,16 +22,16 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::size_t kTopicCharacters = 128;
-constexpr std::string_view kDebeziumTopics = "outbox.event.";
+constexpr std::size_t kMaxTopicCharacters = 128;
+constexpr std::string_view kDebeziumTopicPrefix = "outbox.event.";
 
 /// Names a column of the event, and the templates that fill it unless its option is given.
 struct MappedColumn {
   std::string_view option;
   std::string EventContent::*column;
-  std::string_view any;
+  std::string_view default_template;
   std::string_view debezium;
-  std::string_view minimal{any};
+  std::string_view minimal{default_template};
 };
 
 constexpr std::array<MappedColumn, 4> kMappedColumns{{
@@ -51,10 +51,10 @@ bool is_readable_text(std::string_view bytes) {
 }
 
 std::string payload_of_body(std::string_view type, std::string_view body) {
-  constexpr std::string_view kMark = "\xEF\xBB\xBF";
+  constexpr std::string_view kUtf8ByteOrderMark = "\xEF\xBB\xBF";
   const bool may_be_json = type.empty() || is_json_type(type);
   if (may_be_json && body.empty()) return "null";
-  const std::string_view unmarked = body.substr(body.starts_with(kMark) ? kMark.size() : 0);
+  const std::string_view unmarked = body.substr(body.starts_with(kUtf8ByteOrderMark) ? kUtf8ByteOrderMark.size() : 0);
   if (may_be_json && !json_fault(unmarked)) return payload_of(type, unmarked);
   return payload_of(type.empty() && is_readable_text(body) ? "text/plain; charset=utf-8" : type, body);
 }
@@ -71,7 +71,7 @@ std::string unwrap_json_converter(const std::string& bytes, bool is_body) {
   return is_body && json_fault(text) ? std::string{json} : text;
 }
 
-Message as_debezium_routed_it(Message message) {
+Message without_json_converter_quoting(Message message) {
   message.key = unwrap_json_converter(message.key, false);
   message.body = unwrap_json_converter(message.body, true);
   for (auto& header : message.headers) header.second = unwrap_json_converter(header.second, false);
@@ -81,7 +81,7 @@ Message as_debezium_routed_it(Message message) {
 /// A protocol without headers has the id of `mode=minimal` at the end of the topic.
 Message with_id_as_header(Message message) {
   const auto is_id = [](const auto& header) { return header.first == "id"; };
-  const std::size_t mark = message.topic.rfind(kBeforeOrigin);
+  const std::size_t mark = message.topic.rfind(kOriginSeparator);
   const std::size_t slash = mark == std::string::npos ? mark : message.topic.rfind('/', mark);
   if (slash == std::string::npos || std::any_of(message.headers.begin(), message.headers.end(), is_id)) return message;
   message.headers.emplace_back("id", message.topic.substr(slash + 1));
@@ -92,7 +92,7 @@ Message with_id_as_header(Message message) {
 /// Cuts the origin off an id of `mode=minimal`, and names it as the event's sender. As a source it keeps equal readings
 /// of two senders apart, which would otherwise count as one event that came by two paths.
 void move_origin_from_id_to_event(std::string& id, NewEvent& event) {
-  const std::size_t mark = id.rfind(kBeforeOrigin);
+  const std::size_t mark = id.rfind(kOriginSeparator);
   if (mark == std::string::npos || mark == 0) return;
   const std::string origin = id.substr(mark + 1);
   if (!origin.empty() && !is_origin(origin)) return;
@@ -123,10 +123,10 @@ class HeaderObject {
   std::map<std::string, std::vector<std::string>> values_;
 };
 
-std::optional<std::string> address_column(std::string_view bytes) {
+std::optional<std::string> topic_column_value(std::string_view bytes) {
   if (bytes.empty()) return std::nullopt;
   std::string text = as_text(bytes);
-  return utf8_length(text) > kTopicCharacters ? truncate_with_hash(std::move(text)) : text;
+  return utf8_length(text) > kMaxTopicCharacters ? truncate_with_hash(std::move(text)) : text;
 }
 
 /// Returns the message's own headers, plus the parts of it that the columns do not hold in full.
@@ -167,7 +167,9 @@ MessageMapping::MessageMapping(const Broker& broker, const Url& url) {
               options.text("accept") == "minimal"};
   for (const MappedColumn& mapped : kMappedColumns) {
     const std::string_view text = options.text(mapped.option);
-    const std::string_view otherwise = rules.debezium ? mapped.debezium : rules.minimal ? mapped.minimal : mapped.any;
+    const std::string_view otherwise = rules.debezium  ? mapped.debezium
+                                       : rules.minimal ? mapped.minimal
+                                                       : mapped.default_template;
     rules.templates.emplace_back(mapped.option, text.empty() ? otherwise : text);
     rules.given.push_back(!text.empty());
     if (text.empty()) continue;
@@ -187,14 +189,14 @@ bool MessageMapping::takes_any() const noexcept { return rules_->takes_any; }
 NewEvent MessageMapping::event_of(const Message& message, std::string_view spare_number) const {
   const Rules& rules = *rules_;
   std::optional<Message> routed;
-  if (rules.debezium) routed = as_debezium_routed_it(message);
+  if (rules.debezium) routed = without_json_converter_quoting(message);
   if (rules.minimal) routed = with_id_as_header(message);
   const Message& plain = routed ? *routed : message;
   NewEvent event;
   event.event_source = truncate_with_hash(std::string{rules.broker.scheme});
   event.event_payload = payload_of_body(content_type_of(rules.broker.binding, plain), plain.body);
-  event.topic = address_column(plain.topic);
-  event.routing_key = address_column(plain.routing_key);
+  event.topic = topic_column_value(plain.topic);
+  event.routing_key = topic_column_value(plain.routing_key);
   for (std::size_t at = 0; at < kMappedColumns.size(); ++at) {
     const MappedColumn& mapped = kMappedColumns[at];
     const bool is_number = mapped.column == &EventContent::event_no;
@@ -203,9 +205,9 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
       throw InvalidEvent(std::string{mapped.option}, std::string{mapped.option} + "=" + rules.templates[at].text() +
                                                          ": the message has no such value");
     if (value.empty()) value = is_number ? spare_number : "message";
-    if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopics) &&
-        value.size() > kDebeziumTopics.size())
-      value.erase(0, kDebeziumTopics.size());
+    if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopicPrefix) &&
+        value.size() > kDebeziumTopicPrefix.size())
+      value.erase(0, kDebeziumTopicPrefix.size());
     if (rules.minimal && is_number) move_origin_from_id_to_event(value, event);
     event.*mapped.column = truncate_with_hash(std::move(value));
   }
@@ -218,8 +220,8 @@ bool add_address(NewEvent& cloudevent, const Message& message) {
   if (cloudevent.remark) return false;
   const auto address = [&] { return std::tuple{cloudevent.topic, cloudevent.routing_key, cloudevent.aggregate_id}; };
   const auto before = address();
-  if (!cloudevent.topic) cloudevent.topic = address_column(message.topic);
-  if (!cloudevent.routing_key) cloudevent.routing_key = address_column(message.routing_key);
+  if (!cloudevent.topic) cloudevent.topic = topic_column_value(message.topic);
+  if (!cloudevent.routing_key) cloudevent.routing_key = topic_column_value(message.routing_key);
   const bool is_own_aggregate =
       cloudevent.aggregate_id == cloudevent.event_no && cloudevent.aggregate_type == cloudevent.event_source;
   if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = truncate_with_hash(as_text(message.key));

@@ -45,7 +45,7 @@ std::string_view json_child(std::string_view json, std::string_view name) {
   return found;
 }
 
-std::string scalar_at(std::string_view json, std::string_view path) {
+std::string json_scalar_at_path(std::string_view json, std::string_view path) {
   json = detail::trim(json);
   while (!path.empty()) json = detail::trim(json_child(json, cut_word(path, '.')));
   if (json.starts_with('"')) return json_unquote(json);
@@ -59,9 +59,9 @@ std::string_view topic_level_at(std::string_view topic, std::size_t index) {
   return cut_word(topic, separator);
 }
 
-std::string value_named(std::string_view name, const Message& message, std::string_view json) {
+std::string placeholder_value(std::string_view name, const Message& message, std::string_view json) {
   const std::string_view field = cut_word(name, '.');
-  if (field == "body") return scalar_at(json, name);
+  if (field == "body") return json_scalar_at_path(json, name);
   for (const auto& [known, member] : kMessageFields)
     if (known == field)
       return name.empty()
@@ -82,7 +82,7 @@ MessageTemplate::MessageTemplate(std::string_view option, std::string_view text)
   };
   while (!text.empty()) {
     const std::size_t open = text.find_first_of("{}");
-    Part& part = parts_.emplace_back(Part{std::string{text.substr(0, open)}, {}});
+    TextAndPlaceholder& part = parts_.emplace_back(TextAndPlaceholder{std::string{text.substr(0, open)}, {}});
     if (open == std::string_view::npos) break;
     const std::size_t close = text.find_first_of("{}", open + 1);
     if (text[open] != '{' || close == std::string_view::npos || text[close] != '}')
@@ -98,10 +98,10 @@ MessageTemplate::MessageTemplate(std::string_view option, std::string_view text)
 
 std::string MessageTemplate::fill(const Message& message, std::string_view json) const {
   std::string filled;
-  for (const Part& part : parts_) {
+  for (const TextAndPlaceholder& part : parts_) {
     std::string value;
     for (const std::string& name : part.names)
-      if (value.empty()) value = value_named(name, message, json);
+      if (value.empty()) value = placeholder_value(name, message, json);
     if (value.empty() && !part.names.empty()) return {};
     filled.append(part.text).append(as_text(value));
   }

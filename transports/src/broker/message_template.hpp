@@ -20,12 +20,12 @@ class MessageTemplate {
   [[nodiscard]] const std::string& text() const noexcept { return text_; }
 
  private:
-  struct Part {
+  struct TextAndPlaceholder {
     std::string text;
     std::vector<std::string> names;  ///< A placeholder follows the text; its first name with a value counts.
   };
   std::string text_;
-  std::vector<Part> parts_;
+  std::vector<TextAndPlaceholder> parts_;
 };
 
 /// Compares without regard to the case of ASCII letters.

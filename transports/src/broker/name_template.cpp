@@ -31,7 +31,7 @@ std::string stable_id_from_log(const Event& event) {
 /// - for a route, the published_time, which no attempt changes but the one that succeeds;
 /// - for a subscription, its id and the time of queueing, which come as `subscription ID-TIME` in locked_by.
 /// A store that is refilled gives other row ids and times of queueing at each start, so those are left out.
-std::string delivery_name(const Event& event, bool is_refilled) {
+std::string stable_delivery_id(const Event& event, bool is_refilled) {
   constexpr std::string_view kOfSubscription = "subscription ";
   std::string name = is_refilled ? stable_id_from_log(event) : std::to_string(event.id);
   if (event.locked_by && event.locked_by->starts_with(kOfSubscription)) {
@@ -63,25 +63,26 @@ NameTemplate::NameTemplate(std::string_view text) {
     parts_.push_back({std::string{text.substr(0, brace)}, static_cast<std::size_t>(found - kPlaceholders.begin())});
     text.remove_prefix(brace + name.size());
   }
-  tail_ = text;
+  trailing_text_ = text;
 }
 
-std::string NameTemplate::fill(const Event& event, const transports::StoreIdentity& store, bool whole) const {
-  const std::string delivery = names("{delivery}") ? delivery_name(event, store.is_refilled) : "";
+std::string NameTemplate::fill(const Event& event, const transports::StoreIdentity& store,
+                               bool rejects_empty_values) const {
+  const std::string delivery = has_placeholder("{delivery}") ? stable_delivery_id(event, store.is_refilled) : "";
   const PlaceholderTexts values = placeholder_values(event, store.origin, delivery);
   std::string name;
-  for (const Part& part : parts_) {
-    if (whole && values[part.placeholder].empty())
+  for (const TextAndPlaceholder& part : parts_) {
+    if (rejects_empty_values && values[part.placeholder].empty())
       throw InvalidEvent("", "its address names " + std::string{kPlaceholders[part.placeholder]} + ", which is empty");
     name.append(part.text).append(values[part.placeholder]);
   }
-  name += tail_;
+  name += trailing_text_;
   return name;
 }
 
-bool NameTemplate::names(std::string_view placeholder) const {
+bool NameTemplate::has_placeholder(std::string_view placeholder) const {
   return std::any_of(parts_.begin(), parts_.end(),
-                     [&](const Part& part) { return kPlaceholders[part.placeholder] == placeholder; });
+                     [&](const TextAndPlaceholder& part) { return kPlaceholders[part.placeholder] == placeholder; });
 }
 
 }  // namespace waybill::brokers

@@ -17,18 +17,19 @@ class NameTemplate {
   /// Throws ConfigError for braces around anything but a placeholder.
   explicit NameTemplate(std::string_view text);
 
-  /// With `whole`, throws InvalidEvent when a value is empty.
-  [[nodiscard]] std::string fill(const Event& event, const transports::StoreIdentity& store, bool whole = false) const;
+  /// With `rejects_empty_values`, throws InvalidEvent when a value is empty.
+  [[nodiscard]] std::string fill(const Event& event, const transports::StoreIdentity& store,
+                                 bool rejects_empty_values = false) const;
   /// Returns whether the template has this placeholder, which is given with its braces.
-  [[nodiscard]] bool names(std::string_view placeholder) const;
+  [[nodiscard]] bool has_placeholder(std::string_view placeholder) const;
 
  private:
-  struct Part {
+  struct TextAndPlaceholder {
     std::string text;
     std::size_t placeholder;  ///< This placeholder follows the text.
   };
-  std::vector<Part> parts_;
-  std::string tail_;
+  std::vector<TextAndPlaceholder> parts_;
+  std::string trailing_text_;
 };
 
 }  // namespace waybill::brokers

@@ -18,8 +18,8 @@ namespace waybill::brokers {
 class ResendPolicy {
  public:
   /// Notes that the event's message has failed, and returns whether to send it again at once.
-  [[nodiscard]] bool grant(const Endpoint& endpoint, const std::string& event_no) {
-    if (events_.size() + endpoints_.size() >= kMostRemembered) {
+  [[nodiscard]] bool note_failure_and_may_resend(const Endpoint& endpoint, const std::string& event_no) {
+    if (events_.size() + endpoints_.size() >= kMaxTrackedEntries) {
       // Bound the memory: entries for events that another relay has taken would stay for ever. Refuse this resend,
       // since forgetting the counts could otherwise make resends endless.
       *this = {};
@@ -27,7 +27,8 @@ class ResendPolicy {
     }
     EndpointState& at = endpoints_[endpoint];
     EventResends& event = events_[event_no];
-    if (at.is_down || event.count == kMostRepeats || (event.count > 0 && event.confirmations == at.confirmations)) {
+    if (at.is_down || event.count == kMaxImmediateResends ||
+        (event.count > 0 && event.confirmations == at.confirmations)) {
       at.is_down = true;
       events_.erase(event_no);
       return false;
@@ -45,8 +46,8 @@ class ResendPolicy {
   }
 
  private:
-  static constexpr int kMostRepeats = 3;
-  static constexpr std::size_t kMostRemembered = 20'000;
+  static constexpr int kMaxImmediateResends = 3;
+  static constexpr std::size_t kMaxTrackedEntries = 20'000;
 
   struct EndpointState {
     std::uint64_t confirmations{0};

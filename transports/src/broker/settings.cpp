@@ -13,7 +13,7 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::array<OptionSpec, 2> kSendingOptions{{
+constexpr std::array<OptionSpec, 2> kCommonProducerOptions{{
     {"mode", OptionType::choice, "binary",
      "the message's format. binary: CloudEvents attributes as headers; structured: one JSON object; minimal: only "
      "payload and id; debezium, debezium-json: as Debezium's outbox router with StringConverter or JsonConverter",
@@ -23,7 +23,7 @@ constexpr std::array<OptionSpec, 2> kSendingOptions{{
      "except with Kafka's pipeline=yes",
      "1..10000"},
 }};
-constexpr std::array<OptionSpec, 6> kReceivingOptions{{
+constexpr std::array<OptionSpec, 6> kCommonConsumerOptions{{
     {"accept", OptionType::choice, "events",
      "what becomes of a raw message (one not in an event format). events: a dead event; any: a normal event; minimal, "
      "debezium: it is read as the format of that name, see mode= of the destination",
@@ -53,7 +53,7 @@ constexpr std::array<OptionSpec, 5> kBrokerTlsOptions{{
     {"verify", OptionType::boolean, "yes", "check the broker's certificate"},
 }};
 
-std::string pem_file(const Options& given, const std::string& option) {
+std::string checked_pem_file_path(const Options& given, const std::string& option) {
   const std::string& path = given.text(option);
   if (!path.empty() && read_text_file(path, option).find("-----BEGIN ") == std::string::npos)
     throw ConfigError(option + ": '" + path + "' is not a PEM file");
@@ -62,8 +62,8 @@ std::string pem_file(const Options& given, const std::string& option) {
 
 Tls read_tls(const Options& given, bool by_scheme) {
   if (by_scheme && given.given("tls") && !given.boolean("tls")) throw ConfigError("tls=no contradicts the scheme");
-  Tls tls{by_scheme || given.boolean("tls"), given.boolean("verify"), pem_file(given, "ca_file"),
-          pem_file(given, "client_cert_file"), pem_file(given, "client_key_file")};
+  Tls tls{by_scheme || given.boolean("tls"), given.boolean("verify"), checked_pem_file_path(given, "ca_file"),
+          checked_pem_file_path(given, "client_cert_file"), checked_pem_file_path(given, "client_key_file")};
   if (tls.cert_file.empty() != tls.key_file.empty())
     throw ConfigError("client_cert_file and client_key_file need each other");
   // A user who names a certificate expects the password to travel encrypted.
@@ -99,7 +99,7 @@ std::span<const OptionSpec> options_of(const Broker& broker, Role role) {
   if (!table.empty()) return table;
   const auto add = [&](std::span<const OptionSpec> more) { table.insert(table.end(), more.begin(), more.end()); };
   add(role == Role::producer ? broker.producer.options : broker.consumer.options);
-  role == Role::producer ? add(kSendingOptions) : add(kReceivingOptions);
+  role == Role::producer ? add(kCommonProducerOptions) : add(kCommonConsumerOptions);
   add(kConnectingOptions);
   if (broker.tls_port != 0) add(kBrokerTlsOptions);
   for (OptionSpec& spec : table)

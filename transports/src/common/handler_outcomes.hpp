@@ -13,12 +13,12 @@
 namespace waybill::transports {
 
 /// A wait as a handler has asked for it. It may be negative, infinite or NaN.
-using AskedWait = std::chrono::duration<double>;
+using RequestedDelay = std::chrono::duration<double>;
 
 /// Returns nullopt unless the wait is above 0. The bounds keep a slip in a handler's arithmetic from becoming a busy
 /// loop or an overflow.
-[[nodiscard]] inline std::optional<Duration> bounded_wait(AskedWait asked, AskedWait longest) {
-  constexpr AskedWait kShortest = std::chrono::milliseconds{100};
+[[nodiscard]] inline std::optional<Duration> clamped_retry_delay(RequestedDelay asked, RequestedDelay longest) {
+  constexpr RequestedDelay kShortest = std::chrono::milliseconds{100};
   if (asked.count() > 0) return std::chrono::round<Duration>(std::clamp(asked, kShortest, longest));
   return std::nullopt;
 }
@@ -37,15 +37,15 @@ using AskedWait = std::chrono::duration<double>;
   return outcome;
 }
 
-[[nodiscard]] inline Outcome retry_later_outcome(std::string reason, AskedWait after) {
+[[nodiscard]] inline Outcome retry_later_outcome(std::string reason, RequestedDelay after) {
   Outcome outcome = Outcome::not_attempted(std::move(reason));
-  outcome.retry_after = bounded_wait(after, std::chrono::days{30}).value_or(std::chrono::seconds{1});
+  outcome.retry_after = clamped_retry_delay(after, std::chrono::days{30}).value_or(std::chrono::seconds{1});
   outcome.claim_again = true;
   return outcome;
 }
 
-[[nodiscard]] inline Outcome dependency_down_outcome(std::string reason, AskedWait after = {}) {
-  Outcome outcome = Outcome::unavailable(std::move(reason), bounded_wait(after, std::chrono::days{1}));
+[[nodiscard]] inline Outcome dependency_down_outcome(std::string reason, RequestedDelay after = {}) {
+  Outcome outcome = Outcome::unavailable(std::move(reason), clamped_retry_delay(after, std::chrono::days{1}));
   outcome.endpoint.event_type = true;
   outcome.never_counts = true;
   return outcome;

@@ -14,7 +14,7 @@ namespace waybill {
 namespace {
 
 /// Stores a new random origin. If several relays do this at once, the first one wins.
-void give_origin(IEventRepository& store) {
+void create_random_origin(IEventRepository& store) {
   const std::string name = detail::random_hex(16);
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return notes::kOrigin.add(*shared, name);
   static std::mutex workers;
@@ -26,14 +26,14 @@ void give_origin(IEventRepository& store) {
 }  // namespace
 
 std::string store_origin(IEventRepository& store) {
-  if (!notes::kOrigin.exists(store)) give_origin(store);
+  if (!notes::kOrigin.exists(store)) create_random_origin(store);
   const std::string name = notes::kOrigin.read(store);
   return is_origin(name) ? name : "";
 }
 
 namespace transports {
 
-std::function<StoreIdentity()> identity_of_store(const OpenContext& context) {
+std::function<StoreIdentity()> store_identity_reader(const OpenContext& context) {
   if (!context.open_store) return {};
   const auto* const of_relay = context.open_store.target<detail::TransportStore>();
   return [open = of_relay != nullptr ? *of_relay : detail::TransportStore{context.open_store}, log = context.log] {
@@ -56,7 +56,7 @@ std::function<StoreIdentity()> identity_of_store(const OpenContext& context) {
 
 std::function<std::string()> origin_of_store(const OpenContext& context) {
   if (!context.open_store) return {};
-  return [identity = identity_of_store(context)] { return identity().origin; };
+  return [identity = store_identity_reader(context)] { return identity().origin; };
 }
 
 }  // namespace transports

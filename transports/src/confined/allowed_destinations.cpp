@@ -17,9 +17,9 @@
 namespace waybill {
 namespace {
 
-using transports::is_web;
+using transports::is_http_or_https;
 
-bool has_star(std::string_view text) { return text.find('*') != std::string_view::npos; }
+bool has_wildcard(std::string_view text) { return text.find('*') != std::string_view::npos; }
 
 /// Reduces the URL to scheme, host, port and path, each in one canonical spelling.
 Url canonical_location(Url url) {
@@ -27,7 +27,7 @@ Url canonical_location(Url url) {
   url.password.reset();
   url.query.clear();
   for (char& c : url.host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  if (!is_web(url)) return url;
+  if (!is_http_or_https(url)) return url;
   if (url.host.ends_with('.')) url.host.pop_back();
   if (const auto address = transports::parse_ip_address(url.host)) url.host = address->text;
   if (!url.port) url.port = url.scheme == "http" ? 80 : 443;
@@ -45,19 +45,19 @@ bool is_nonstandard_ip_notation(const std::string& host) {
 std::string_view invalid_glob_reason(const Url& given, const Url& pattern) {
   if (!given.user.empty() || given.password || !given.query.empty()) return "it takes no user, password or options";
   if (pattern.path.find_first_of("?{}") != std::string::npos) return "write * for what varies in its path";
-  if (!is_web(pattern)) {
-    const bool varies = has_star(pattern.host.empty() ? pattern.path : pattern.host);
+  if (!is_http_or_https(pattern)) {
+    const bool varies = has_wildcard(pattern.host.empty() ? pattern.path : pattern.host);
     return varies ? "only http and https take a * in place of a host or program" : "";
   }
   if (pattern.host.empty()) return "it names no host";
-  if (!has_star(pattern.host))
+  if (!has_wildcard(pattern.host))
     return is_nonstandard_ip_notation(pattern.host) ? "write an address as four decimal numbers" : "";
   const bool is_range = pattern.host.find_first_not_of("0123456789.*") == std::string::npos &&
                         pattern.host.find_first_not_of(".*") != std::string::npos;
   return is_range ? "a * stands for names; name each address, with :* for any port" : "";
 }
 
-Url pattern_of(const std::string& glob) {
+Url parse_destination_glob(const std::string& glob) {
   std::string text = glob;
   std::string_view fault = "write *, https://*.example.com, http://HOST:PORT/PATH/* or exec:PROGRAM";
   if (const std::size_t host = text.find("://"); host != std::string::npos) {
@@ -79,7 +79,7 @@ Url pattern_of(const std::string& glob) {
 }
 
 /// A placeholder may become anything, so it becomes a character that only a `*` matches.
-std::string path_to_match(std::string path) {
+std::string path_with_placeholders_masked(std::string path) {
   if (path.empty()) path = "/";
   for (std::size_t at = 0; (at = path.find('{', at)) != std::string::npos;)
     path.replace(at, std::min(path.find('}', at), path.size()) - at + 1, 1, '?');
@@ -108,8 +108,9 @@ bool glob_covers(const Url& pattern, const Url& place) {
   if (pattern.host.empty()) return place.host.empty() && pattern.path == place.path;
   if (!glob_match(pattern.host, place.host) || (pattern.port != 0 && pattern.port != place.port)) return false;
   // The path must match whichever way the server reads it.
-  return pattern.path.empty() || (glob_match(pattern.path, path_to_match(place.path)) &&
-                                  glob_match(path_as_sent(pattern), path_to_match(path_as_sent(place))));
+  return pattern.path.empty() ||
+         (glob_match(pattern.path, path_with_placeholders_masked(place.path)) &&
+          glob_match(path_as_sent(pattern), path_with_placeholders_masked(path_as_sent(place))));
 }
 
 /// Returns whether a glob with this host may lead to this address. Whoever controls a DNS name chooses its address, so
@@ -118,15 +119,15 @@ bool glob_covers(const Url& pattern, const Url& place) {
 bool glob_host_permits_address(const std::string& host, const transports::IpAddress& address) {
   using transports::AddressKind;
   if (address.kind == AddressKind::global || host == address.text) return true;
-  if (has_star(host)) return false;
+  if (has_wildcard(host)) return false;
   return address.kind == (host == "localhost" ? AddressKind::loopback : AddressKind::internal);
 }
 
 /// The advice leaves out the path of a URL with a host, because it may be secret.
-std::string glob_advice(Url place) {
+std::string allow_destination_hint(Url place) {
   // One host of AWS serves all accounts.
   if (!place.host.empty() && place.scheme != "sqs" && place.scheme != "sns") place.path.clear();
-  if (is_web(place) && place.port == (place.scheme == "http" ? 80 : 443)) place.port.reset();
+  if (is_http_or_https(place) && place.port == (place.scheme == "http" ? 80 : 443)) place.port.reset();
   const std::string glob = place.host.empty() ? place.redacted() : place.to_string();
   return "; --allow-destination " + shell_word(glob) + " would allow it";
 }
@@ -135,27 +136,27 @@ std::string glob_advice(Url place) {
 
 AllowedDestinations::AllowedDestinations(std::vector<std::string> globs) : globs_(std::move(globs)) {
   for (const std::string& glob : globs_) {
-    patterns_.push_back(pattern_of(glob == "*" ? "https://*:*" : glob));
-    if (glob == "*") patterns_.push_back(pattern_of("http://*:*"));
+    patterns_.push_back(parse_destination_glob(glob == "*" ? "https://*:*" : glob));
+    if (glob == "*") patterns_.push_back(parse_destination_glob("http://*:*"));
   }
 }
 
 std::string AllowedDestinations::refusal(const Url& url) const {
   const Url place = canonical_location(url);
-  const std::string refused = "'" + url.redacted() + "' is " + error_marks::kNotAllowed;
-  if (is_web(place) && is_nonstandard_ip_notation(place.host))
+  const std::string refused = "'" + url.redacted() + "' is " + error_marks::kDestinationNotAllowed;
+  if (is_http_or_https(place) && is_nonstandard_ip_notation(place.host))
     return refused + "; write an address as four decimal numbers";
-  if (is_web(place) && transports::path_climbs(place.path)) return refused + "; its path has .. in it";
+  if (is_http_or_https(place) && transports::path_climbs(place.path)) return refused + "; its path has .. in it";
   if (std::none_of(patterns_.begin(), patterns_.end(), [&](const Url& one) { return glob_covers(one, place); }))
-    return refused + glob_advice(place);
-  if (!is_web(place)) return {};
+    return refused + allow_destination_hint(place);
+  if (!is_http_or_https(place)) return {};
   const auto reaches = [&](const Url& one) {
     if (!glob_covers(one, place)) return false;
     const auto address = transports::parse_ip_address(place.host == "localhost" ? "127.0.0.1" : place.host);
     return !address || glob_host_permits_address(one.host, *address);
   };
   if (std::any_of(patterns_.begin(), patterns_.end(), reaches)) return {};
-  return refused + ": a * reaches public addresses only" + glob_advice(place);
+  return refused + ": a * reaches public addresses only" + allow_destination_hint(place);
 }
 
 std::string AllowedDestinations::refusal(const Url& url, std::string_view address) const {
@@ -169,7 +170,8 @@ std::string AllowedDestinations::refusal(const Url& url, std::string_view addres
     return glob_covers(one, one.host == direct.host ? direct : place) && glob_host_permits_address(one.host, *real);
   };
   if (std::any_of(patterns_.begin(), patterns_.end(), reaches)) return {};
-  return url.host + " leads to " + real->text + ", which is not public and not allowed" + glob_advice(direct);
+  return url.host + " leads to " + real->text + ", which is not public and not allowed" +
+         allow_destination_hint(direct);
 }
 
 }  // namespace waybill

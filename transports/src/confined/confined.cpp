@@ -23,10 +23,10 @@ constexpr std::string_view kHarmlessOptions =
     " heartbeat required quorum replicas resend ";
 
 /// Each is a socket of the relay, which has about a thousand for all destinations.
-constexpr std::int64_t kMostConfinedRequests = 64;
+constexpr std::int64_t kMaxAllowListedConcurrency = 64;
 
 /// The relay's other variables may hold its passwords.
-constexpr const char* kConfinedEnvironment = "PATH,LANG,LC_*,TZ";
+constexpr const char* kAllowListedEnvVariables = "PATH,LANG,LC_*,TZ";
 
 void require_harmless_options(const Url& url) {
   for (const auto& [name, value] : url.query)
@@ -37,9 +37,9 @@ void require_harmless_options(const Url& url) {
 /// Throws the ConfigError that the transport's factory would throw for this URL, without opening anything.
 void require_valid_transport_url(const Url& url, const TransportRegistry::Entry& entry) {
   if (entry.check_url) entry.check_url(url);
-  if (transports::is_web(url)) {
-    if (Options(url, entry.options).integer("concurrency") > kMostConfinedRequests)
-      throw ConfigError("concurrency may be at most " + std::to_string(kMostConfinedRequests) + " here");
+  if (transports::is_http_or_https(url)) {
+    if (Options(url, entry.options).integer("concurrency") > kMaxAllowListedConcurrency)
+      throw ConfigError("concurrency may be at most " + std::to_string(kMaxAllowListedConcurrency) + " here");
     if (const auto check = transports::linked().check_confined_http) check(url);
   } else if (url.scheme == "exec") {
     if (url.has_authority || url.path.empty()) throw ConfigError("exec: names no program; write exec:PROGRAM");
@@ -67,8 +67,8 @@ std::unique_ptr<ITransport> open_confined(const TransportRegistry& registry, std
                                           const AllowedDestinations& allowed, OpenContext context) {
   check_confined(registry, url, &allowed);
   Url parsed = Url::parse(url);
-  if (parsed.scheme == "exec") parsed.query.emplace_back("env", kConfinedEnvironment);
-  if (transports::is_web(parsed))
+  if (parsed.scheme == "exec") parsed.query.emplace_back("env", kAllowListedEnvVariables);
+  if (transports::is_http_or_https(parsed))
     context.refuse_address = [allowed, parsed](std::string_view address) { return allowed.refusal(parsed, address); };
   return registry.entries().find(parsed.scheme)->second.open(parsed, context);
 }

@@ -13,20 +13,20 @@ namespace {
 
 using AddressBytes = std::array<unsigned char, 16>;
 
-struct AddressBlock {
-  AddressBytes first;
-  unsigned bits;
+struct CidrBlock {
+  AddressBytes network_address;
+  unsigned prefix_length;
   AddressKind kind;
 
-  [[nodiscard]] bool holds(const unsigned char* address) const {
-    for (unsigned bit = 0; bit < bits; ++bit)
-      if (((address[bit / 8] ^ first[bit / 8]) & (0x80 >> (bit % 8))) != 0) return false;
+  [[nodiscard]] bool contains_address(const unsigned char* address) const {
+    for (unsigned bit = 0; bit < prefix_length; ++bit)
+      if (((address[bit / 8] ^ network_address[bit / 8]) & (0x80 >> (bit % 8))) != 0) return false;
     return true;
   }
 };
 
 // In both tables the first block that fits decides, and the last fits all.
-constexpr auto kIpv4Blocks = std::to_array<AddressBlock>({
+constexpr auto kIpv4Blocks = std::to_array<CidrBlock>({
     {{100, 100, 100, 200}, 32, AddressKind::special},  // Alibaba Cloud's metadata
     {{168, 63, 129, 16}, 32, AddressKind::special},    // Azure's host
     {{0}, 8, AddressKind::special},                    // Linux takes 0.0.0.0 for this machine
@@ -46,7 +46,7 @@ constexpr auto kIpv4Blocks = std::to_array<AddressBlock>({
     {{}, 0, AddressKind::global},
 });
 
-constexpr auto kIpv6Blocks = std::to_array<AddressBlock>({
+constexpr auto kIpv6Blocks = std::to_array<CidrBlock>({
     {{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1}, 128, AddressKind::loopback},
     {{0xfd, 0x00, 0x0e, 0xc2}, 32, AddressKind::special},  // AWS's metadata
     {{0xfd, 0x20, 0x00, 0xce}, 32, AddressKind::special},  // Google Cloud's
@@ -59,18 +59,20 @@ constexpr auto kIpv6Blocks = std::to_array<AddressBlock>({
     {{}, 0, AddressKind::special},
 });
 
-constexpr AddressBlock kMappedIpv4{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, 96, AddressKind::special};
+constexpr CidrBlock kMappedIpv4{{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, 96, AddressKind::special};
 /// A network without IPv4 reaches IPv4-only hosts through this block.
-constexpr AddressBlock kNat64{{0, 0x64, 0xff, 0x9b}, 96, AddressKind::special};
+constexpr CidrBlock kNat64{{0, 0x64, 0xff, 0x9b}, 96, AddressKind::special};
 
-AddressKind kind_among(std::span<const AddressBlock> blocks, const unsigned char* address) {
-  return std::find_if(blocks.begin(), blocks.end(), [&](const AddressBlock& one) { return one.holds(address); })->kind;
+AddressKind kind_of_first_matching_block(std::span<const CidrBlock> blocks, const unsigned char* address) {
+  return std::find_if(blocks.begin(), blocks.end(), [&](const CidrBlock& one) { return one.contains_address(address); })
+      ->kind;
 }
 
-IpAddress address_of_family(int family, const unsigned char* bytes) {
+IpAddress make_ip_address(int family, const unsigned char* bytes) {
   std::array<char, INET6_ADDRSTRLEN> text{};
   ::inet_ntop(family, bytes, text.data(), INET6_ADDRSTRLEN);
-  return {text.data(), family == AF_INET ? kind_among(kIpv4Blocks, bytes) : kind_among(kIpv6Blocks, bytes)};
+  return {text.data(), family == AF_INET ? kind_of_first_matching_block(kIpv4Blocks, bytes)
+                                         : kind_of_first_matching_block(kIpv6Blocks, bytes)};
 }
 
 }  // namespace
@@ -78,12 +80,12 @@ IpAddress address_of_family(int family, const unsigned char* bytes) {
 std::optional<IpAddress> parse_ip_address(std::string_view text) {
   const std::string terminated{text};
   AddressBytes bytes{};
-  if (::inet_pton(AF_INET, terminated.c_str(), bytes.data()) == 1) return address_of_family(AF_INET, bytes.data());
+  if (::inet_pton(AF_INET, terminated.c_str(), bytes.data()) == 1) return make_ip_address(AF_INET, bytes.data());
   if (::inet_pton(AF_INET6, terminated.c_str(), bytes.data()) != 1) return std::nullopt;
   const unsigned char* ipv4 = &bytes[12];
-  if (kMappedIpv4.holds(bytes.data())) return address_of_family(AF_INET, ipv4);
-  IpAddress address = address_of_family(AF_INET6, bytes.data());
-  if (kNat64.holds(bytes.data()) && kind_among(kIpv4Blocks, ipv4) == AddressKind::global)
+  if (kMappedIpv4.contains_address(bytes.data())) return make_ip_address(AF_INET, ipv4);
+  IpAddress address = make_ip_address(AF_INET6, bytes.data());
+  if (kNat64.contains_address(bytes.data()) && kind_of_first_matching_block(kIpv4Blocks, ipv4) == AddressKind::global)
     address.kind = AddressKind::global;
   return address;
 }

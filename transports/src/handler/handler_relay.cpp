@@ -13,8 +13,8 @@ namespace waybill {
 namespace {
 
 /// The service has one route and no subscriptions. It does maintenance only for the store's rules of retention.
-std::unique_ptr<RelayService> handler_service(const Store& store, const HandlerRelayOptions& given,
-                                              const std::shared_ptr<const HandlerMap>& handlers) {
+std::unique_ptr<RelayService> make_handler_relay_service(const Store& store, const HandlerRelayOptions& given,
+                                                         const std::shared_ptr<const HandlerMap>& handlers) {
   if (handlers->empty()) throw ConfigError("a relay without handlers would make every event dead; call on() first");
   ServiceOptions options;
   options.stores.push_back(
@@ -52,10 +52,12 @@ HandlerRelay& HandlerRelay::on(const std::string& event_type, HandlerMap::Handle
   return *this;
 }
 
-RunSummary HandlerRelay::drain() const { return handler_service(store_, options_, handlers_)->drain().summary; }
+RunSummary HandlerRelay::drain() const {
+  return make_handler_relay_service(store_, options_, handlers_)->drain().summary;
+}
 
 std::jthread HandlerRelay::start() const {
-  std::unique_ptr<RelayService> opened = handler_service(store_, options_, handlers_);
+  std::unique_ptr<RelayService> opened = make_handler_relay_service(store_, options_, handlers_);
   opened->open();
   return detail::start_thread<std::jthread>([opened = std::move(opened)](const std::stop_token& token) mutable {
     // The thread owns the service, so that the handlers are released before a join ends.

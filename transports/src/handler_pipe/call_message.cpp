@@ -35,22 +35,22 @@ void CallMessage::add(const Event& event) {
     return otherwise;
   };
 
-  const std::size_t begin = bytes_.size();
-  bytes_ += '{';
+  const std::size_t begin = attributes_and_bodies_.size();
+  attributes_and_bodies_ += '{';
   for (const auto& [name, value] : attributes) {
     if (name == std::string_view{"datacontenttype"}) continue;
-    append_json_text(bytes_, name, ':');
-    append_json_text(bytes_, value, ',');
+    append_json_text(attributes_and_bodies_, name, ':');
+    append_json_text(attributes_and_bodies_, value, ',');
   }
-  bytes_.back() = '}';
-  const std::size_t attributes_bytes = bytes_.size() - begin;
+  attributes_and_bodies_.back() = '}';
+  const std::size_t attributes_bytes = attributes_and_bodies_.size() - begin;
   const std::string& body = binary ? binary->bytes : event.event_payload;
-  bytes_ += body;
+  attributes_and_bodies_ += body;
 
-  const auto text = [&](std::string_view value) { append_json_text(events_, value, ','); };
-  const auto null = [&] { events_ += "null,"; };
-  const auto number = [&](auto value) { (events_ += std::to_string(value)) += ','; };
-  events_ += events_.empty() ? "[" : ",[";
+  const auto text = [&](std::string_view value) { append_json_text(events_json_, value, ','); };
+  const auto null = [&] { events_json_ += "null,"; };
+  const auto number = [&](auto value) { (events_json_ += std::to_string(value)) += ','; };
+  events_json_ += events_json_.empty() ? "[" : ",[";
   text(truncate_with_hash(event.event_no));  // It has to fit into the inbox.
   text(event.event_type);
   text(attribute("eventsource", attribute("source")));
@@ -64,14 +64,15 @@ void CallMessage::add(const Event& event) {
   traceparent.empty() ? null() : text(traceparent);
   number(attributes_bytes);
   number(body.size());
-  events_.back() = ']';
+  events_json_.back() = ']';
 }
 
 std::string CallMessage::text(std::uint64_t call) const {
   std::string message = R"({"kind":"call","call":)" + std::to_string(call) + R"(,"slice_ms":)" +
-                        std::to_string(kCallSlice.count()) + R"(,"bytes":)" + std::to_string(bytes_.size());
+                        std::to_string(kCallTimeSlice.count()) + R"(,"bytes":)" +
+                        std::to_string(attributes_and_bodies_.size());
   message.reserve(2 * message.size() + size());
-  message.append(R"(,"events":[)").append(events_).append("]}\n").append(bytes_);
+  message.append(R"(,"events":[)").append(events_json_).append("]}\n").append(attributes_and_bodies_);
   return message;
 }
 

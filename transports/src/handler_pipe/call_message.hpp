@@ -11,19 +11,19 @@
 namespace waybill::transports {
 
 /// The service begins no further event of a call that has run for so long.
-inline constexpr std::chrono::milliseconds kCallSlice{10};
+inline constexpr std::chrono::milliseconds kCallTimeSlice{10};
 
 /// Builds the message `call` of docs/contributing/handlers.md. Thread-compatible.
 class CallMessage {
  public:
   /// Throws InvalidEvent, and adds nothing, if the event can't be a CloudEvent.
   void add(const Event& event);
-  [[nodiscard]] std::size_t size() const noexcept { return events_.size() + bytes_.size(); }
+  [[nodiscard]] std::size_t size() const noexcept { return events_json_.size() + attributes_and_bodies_.size(); }
   [[nodiscard]] std::string text(std::uint64_t call) const;
 
  private:
-  std::string events_;
-  std::string bytes_;
+  std::string events_json_;
+  std::string attributes_and_bodies_;
 };
 
 [[nodiscard]] std::string trim_message(std::uint64_t call);

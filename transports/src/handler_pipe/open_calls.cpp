@@ -13,33 +13,34 @@ namespace waybill::transports {
 namespace {
 
 /// Bounds the late outcomes, since one is never collected if another relay gets its event. It fits two full calls.
-constexpr std::size_t kMostLateOutcomes = 512;
+constexpr std::size_t kMaxLateOutcomes = 512;
 
 }  // namespace
 
 AbandonedEvent::AbandonedEvent(const Event& event)
     : id_(event.id),
       event_no_(event.event_no),
-      created_(event.create_time),
+      create_time_(event.create_time),
       version_(event.version),
       retry_count_(event.retry_count) {}
 
 // Each claim adds one to the version, so after a greater step another relay may have delivered the event, and
 // `send --again` may have followed. That command and `retry` set the count to 0, and keep the reason of a failure.
-void AbandonedEvent::follow(const Event& event) {
+void AbandonedEvent::note_claimed_again(const Event& event) {
   const bool is_next_claim = event.version == version_ || event.version == version_ + 1;
-  const bool was_counted = event.fail_reason && *event.fail_reason != error_marks::kServiceIsSilent &&
+  const bool was_counted = event.fail_reason && *event.fail_reason != error_marks::kHandlerServiceUnresponsive &&
                            !event.fail_reason->ends_with(detail::kUncounted);
   const bool was_reset = event.retry_count < retry_count_ || (event.retry_count == 0 && was_counted);
-  if (!is_next_claim || was_reset || event.create_time != created_) is_same_job_ = false;
+  if (!is_next_claim || was_reset || event.create_time != create_time_) is_outcome_still_valid_ = false;
   version_ = event.version;
   retry_count_ = event.retry_count;
 }
 
 std::optional<OpenCalls::Id> OpenCalls::open() {
   const std::lock_guard lock(mutex_);
-  const auto running = std::count_if(calls_.begin(), calls_.end(), [](const auto& one) { return one.second.runs(); });
-  if (!ended_.empty() || static_cast<std::size_t>(running) >= concurrency_) return std::nullopt;
+  const auto running =
+      std::count_if(calls_.begin(), calls_.end(), [](const auto& one) { return one.second.is_running(); });
+  if (!shutdown_reason_.empty() || static_cast<std::size_t>(running) >= concurrency_) return std::nullopt;
   calls_[++last_id_] = {};
   return last_id_;
 }
@@ -49,17 +50,17 @@ std::optional<CallAnswer> OpenCalls::answer_to(Id id) const {
   return calls_.at(id).answer;
 }
 
-void OpenCalls::ask_again(Id id) {
+void OpenCalls::reset_progress(Id id) {
   const std::lock_guard lock(mutex_);
   Call& call = calls_.at(id);
-  if (call.runs()) call.answer.reset();
+  if (call.is_running()) call.answer.reset();
   call.has_progress = false;
 }
 
 void OpenCalls::close(Id id) {
   const std::lock_guard lock(mutex_);
   const auto closed = calls_.extract(id);
-  if (closed && closed.mapped().runs()) announce_change();
+  if (closed && closed.mapped().is_running()) announce_change();
 }
 
 void OpenCalls::abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> events) {
@@ -83,46 +84,47 @@ void OpenCalls::record_late_outcomes(Calls::iterator found) {
   // Without any progress the service was silent, so no attempt was counted, and it has not seen the cancel either.
   if (answer.is_final && answer.failure && !call.has_progress && !call.events.empty())
     late_outcomes_.push_back({std::move(call.events.front()), *answer.failure});
-  while (late_outcomes_.size() > kMostLateOutcomes) late_outcomes_.pop_front();
+  while (late_outcomes_.size() > kMaxLateOutcomes) late_outcomes_.pop_front();
   if (answer.is_final) calls_.erase(found);
 }
 
-std::optional<Outcome> OpenCalls::recall(const Event& event) {
+std::optional<Outcome> OpenCalls::outcome_from_abandoned_call(const Event& event) {
   const std::lock_guard lock(mutex_);
   std::optional<Outcome> known;
   for (LateOutcome& late : late_outcomes_) {
-    if (!late.event.is(event)) continue;
-    late.event.follow(event);
-    late.is_recalled = true;
-    if (late.event.is_same_job()) known = late.outcome;
+    if (!late.event.is_same_event(event)) continue;
+    late.event.note_claimed_again(event);
+    late.was_looked_up = true;
+    if (late.event.is_outcome_still_valid()) known = late.outcome;
   }
   for (auto& [id, call] : calls_) {
     for (AbandonedEvent& left : call.events)
-      if (left.is(event)) left.follow(event);
-    if (call.answer && !call.events.empty() && call.events.front().is(event))
+      if (left.is_same_event(event)) left.note_claimed_again(event);
+    if (call.answer && !call.events.empty() && call.events.front().is_same_event(event))
       known = failed_outcome(std::string{error_marks::kTheHandler} +
                              "is past its time limit, and still runs from an earlier attempt");
   }
   return known;
 }
 
-void OpenCalls::forget(const Event& event) {
+void OpenCalls::forget_late_outcome(const Event& event) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(late_outcomes_, [&](const LateOutcome& late) { return late.is_recalled && late.event.is(event); });
+  std::erase_if(late_outcomes_,
+                [&](const LateOutcome& late) { return late.was_looked_up && late.event.is_same_event(event); });
 }
 
-Outcome OpenCalls::next_success() {
+Outcome OpenCalls::next_success_outcome() {
   const std::lock_guard lock(mutex_);
   return std::exchange(had_unanswered_call_, false) ? Outcome::delivered() : handled_outcome();
 }
 
 std::string OpenCalls::outage() const {
   const std::lock_guard lock(mutex_);
-  if (!ended_.empty()) return ended_;
+  if (!shutdown_reason_.empty()) return shutdown_reason_;
   std::size_t hanging = 0;
   for (const auto& [id, call] : calls_) {
     if (!call.is_abandoned) continue;
-    if (!call.answer) return error_marks::kServiceIsSilent;
+    if (!call.answer) return error_marks::kHandlerServiceUnresponsive;
     ++hanging;
   }
   if (hanging < concurrency_) return {};
@@ -132,7 +134,7 @@ std::string OpenCalls::outage() const {
 void OpenCalls::record(Id id, CallAnswer answer) {
   const std::lock_guard lock(mutex_);
   const auto found = calls_.find(id);
-  if (found == calls_.end() || !found->second.runs()) return;
+  if (found == calls_.end() || !found->second.is_running()) return;
   if (!answer.is_final) found->second.has_progress = true;
   found->second.answer = std::move(answer);
   if (found->second.is_abandoned) record_late_outcomes(found);
@@ -141,9 +143,9 @@ void OpenCalls::record(Id id, CallAnswer answer) {
 
 bool OpenCalls::end(std::string why) {
   const std::lock_guard lock(mutex_);
-  ended_ = std::move(why);
+  shutdown_reason_ = std::move(why);
   return std::any_of(calls_.begin(), calls_.end(),
-                     [](const auto& one) { return one.second.runs() && !one.second.is_abandoned; });
+                     [](const auto& one) { return one.second.is_running() && !one.second.is_abandoned; });
 }
 
 std::uint64_t OpenCalls::version() const {

@@ -27,19 +27,19 @@ class AbandonedEvent {
  public:
   explicit AbandonedEvent(const Event& event);
 
-  [[nodiscard]] bool is(const Event& event) const { return event.id == id_ && event.event_no == event_no_; }
+  [[nodiscard]] bool is_same_event(const Event& event) const { return event.id == id_ && event.event_no == event_no_; }
   /// Takes note that the event is offered again.
-  void follow(const Event& event);
+  void note_claimed_again(const Event& event);
   /// Returns false if an operator may have asked for another run since. The abandoned run's outcome is then void.
-  [[nodiscard]] bool is_same_job() const noexcept { return is_same_job_; }
+  [[nodiscard]] bool is_outcome_still_valid() const noexcept { return is_outcome_still_valid_; }
 
  private:
   std::int64_t id_;
   std::string event_no_;
-  Timestamp created_;
+  Timestamp create_time_;
   std::int64_t version_;
   std::int64_t retry_count_;
-  bool is_same_job_{true};
+  bool is_outcome_still_valid_{true};
 };
 
 /// Tracks the calls of all workers to one service, and limits how many run at once. Thread-safe.
@@ -57,20 +57,20 @@ class OpenCalls {
   [[nodiscard]] std::optional<Id> open();
   [[nodiscard]] std::optional<CallAnswer> answer_to(Id id) const;
   /// Forgets the call's progress, so that answer_to() shows whether the service still answers.
-  void ask_again(Id id);
+  void reset_progress(Id id);
   /// Forgets a call that has its final answer, or was never sent.
   void close(Id id);
   /// Leaves a call behind whose handler does not return. It counts as running until its final answer comes. `events`
   /// are those that follow the first `handled`.
   void abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> events);
   /// Returns the outcome of an event that needs no call, because its handler still runs in an abandoned one or has
-  /// ended there. Call forget() once the outcome is passed on.
-  [[nodiscard]] std::optional<Outcome> recall(const Event& event);
-  void forget(const Event& event);
+  /// ended there. Call forget_late_outcome() once the outcome is passed on.
+  [[nodiscard]] std::optional<Outcome> outcome_from_abandoned_call(const Event& event);
+  void forget_late_outcome(const Event& event);
   /// Returns the outcome for an event that was handled. The first one after the service was silent names no event type.
   /// The silence was recorded against the whole service, and the relay looks for an intervening success at the same
   /// level as the failure.
-  [[nodiscard]] Outcome next_success();
+  [[nodiscard]] Outcome next_success_outcome();
   /// Returns why the service can take no event, or an empty text.
   [[nodiscard]] std::string outage() const;
 
@@ -94,14 +94,14 @@ class OpenCalls {
     std::deque<AbandonedEvent> events{};  ///< They follow the handled ones.
     bool has_progress{false};
 
-    [[nodiscard]] bool runs() const { return !answer || !answer->is_final; }
+    [[nodiscard]] bool is_running() const { return !answer || !answer->is_final; }
   };
   using Calls = std::map<Id, Call>;
   /// An outcome that came after its call was abandoned.
   struct LateOutcome {
     AbandonedEvent event;
     Outcome outcome;
-    bool is_recalled{false};
+    bool was_looked_up{false};
   };
 
   void record_late_outcomes(Calls::iterator found);
@@ -115,7 +115,7 @@ class OpenCalls {
   Calls calls_;
   std::deque<LateOutcome> late_outcomes_;  ///< The oldest is the first.
   bool had_unanswered_call_{false};
-  std::string ended_;
+  std::string shutdown_reason_;
 };
 
 }  // namespace waybill::transports

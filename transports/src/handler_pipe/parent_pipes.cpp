@@ -14,27 +14,27 @@
 namespace waybill::transports {
 
 ParentPipes::ParentPipes(ServiceLink::Descriptors descriptors)
-    : descriptors_(descriptors), wake_up_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)), parent_(::getppid()) {
+    : descriptors_(descriptors), wake_eventfd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)), parent_pid_(::getppid()) {
   const int output = descriptors_.output;
-  if (wake_up_ < 0 || ::fcntl(output, F_SETFL, ::fcntl(output, F_GETFL) | O_NONBLOCK) != 0)
+  if (wake_eventfd_ < 0 || ::fcntl(output, F_SETFL, ::fcntl(output, F_GETFL) | O_NONBLOCK) != 0)
     throw TransportError("can't set up the pipes to the service: " + std::generic_category().message(errno));
   // Room for a few calls saves switches between the processes. A socket refuses this, and has that room already.
   ::fcntl(output, F_SETPIPE_SZ, 256 * 1024);
 }
 
 ParentPipes::~ParentPipes() {
-  for (const int descriptor : {descriptors_.input, descriptors_.output, wake_up_}) ::close(descriptor);
+  for (const int descriptor : {descriptors_.input, descriptors_.output, wake_eventfd_}) ::close(descriptor);
 }
 
 std::optional<std::string> ParentPipes::read_line() {
   constexpr std::size_t kLongestLine = 1U << 20U;
   while (!interrupted_) {
-    if (const std::size_t end = unread_.find('\n'); end != std::string::npos) {
-      std::string line = unread_.substr(0, end);
-      unread_.erase(0, end + 1);
+    if (const std::size_t end = input_buffer_.find('\n'); end != std::string::npos) {
+      std::string line = input_buffer_.substr(0, end);
+      input_buffer_.erase(0, end + 1);
       return line;
     }
-    if (unread_.size() > kLongestLine) throw TransportError("the service has sent a line of over 1 MiB");
+    if (input_buffer_.size() > kLongestLine) throw TransportError("the service has sent a line of over 1 MiB");
     await_input();
   }
   return std::nullopt;
@@ -45,17 +45,17 @@ std::optional<std::string> ParentPipes::read_line() {
 void ParentPipes::await_input() {
   constexpr int kParentCheckIntervalMs = 500;
   std::array<pollfd, 3> waits{
-      {{descriptors_.input, POLLIN, 0}, {wake_up_, POLLIN, 0}, {flush() ? descriptors_.output : -1, POLLOUT, 0}}};
+      {{descriptors_.input, POLLIN, 0}, {wake_eventfd_, POLLIN, 0}, {flush() ? descriptors_.output : -1, POLLOUT, 0}}};
   ::poll(waits.data(), waits.size(), kParentCheckIntervalMs);
-  if (eventfd_t count = 0; waits[1].revents != 0) ::eventfd_read(wake_up_, &count);
+  if (eventfd_t count = 0; waits[1].revents != 0) ::eventfd_read(wake_eventfd_, &count);
   if (waits[0].revents == 0) {
-    if (::getppid() != parent_) throw TransportError("the service has ended");
+    if (::getppid() != parent_pid_) throw TransportError("the service has ended");
     return;
   }
   std::array<char, 4096> buffer{};
   const ssize_t count = ::read(descriptors_.input, buffer.data(), buffer.size());
   if (count > 0)
-    unread_.append(buffer.data(), static_cast<std::size_t>(count));
+    input_buffer_.append(buffer.data(), static_cast<std::size_t>(count));
   else if (count == 0 || (errno != EINTR && errno != EAGAIN))
     throw TransportError("the service has ended");
 }
@@ -63,26 +63,27 @@ void ParentPipes::await_input() {
 void ParentPipes::write(std::string_view bytes) {
   {
     const std::lock_guard lock(mutex_);
-    output_.erase(0, std::exchange(written_, 0));
-    output_ += bytes;
+    output_buffer_.erase(0, std::exchange(output_bytes_written_, 0));
+    output_buffer_ += bytes;
   }
-  if (flush()) ::eventfd_write(wake_up_, 1);
+  if (flush()) ::eventfd_write(wake_eventfd_, 1);
 }
 
 // After an error the bytes are dropped. The reader learns of the parent's end, and the calls have their time limits.
 bool ParentPipes::flush() {
   const std::lock_guard lock(mutex_);
-  while (written_ < output_.size()) {
-    const ssize_t count = ::write(descriptors_.output, &output_[written_], output_.size() - written_);
+  while (output_bytes_written_ < output_buffer_.size()) {
+    const ssize_t count = ::write(descriptors_.output, &output_buffer_[output_bytes_written_],
+                                  output_buffer_.size() - output_bytes_written_);
     if (count < 0 && (errno == EAGAIN || errno == EINTR)) return true;
-    written_ = count < 0 ? output_.size() : written_ + static_cast<std::size_t>(count);
+    output_bytes_written_ = count < 0 ? output_buffer_.size() : output_bytes_written_ + static_cast<std::size_t>(count);
   }
   return false;
 }
 
 void ParentPipes::interrupt() noexcept {
   interrupted_ = true;
-  ::eventfd_write(wake_up_, 1);
+  ::eventfd_write(wake_eventfd_, 1);
 }
 
 }  // namespace waybill::transports

@@ -35,13 +35,13 @@ class ParentPipes {
   bool flush();
 
   const ServiceLink::Descriptors descriptors_;
-  const int wake_up_;
-  const pid_t parent_;
+  const int wake_eventfd_;
+  const pid_t parent_pid_;
   std::atomic<bool> interrupted_{false};
-  std::string unread_;
+  std::string input_buffer_;
   std::mutex mutex_;
-  std::string output_;
-  std::size_t written_{0};  ///< How many bytes of `output_` were written to the pipe.
+  std::string output_buffer_;
+  std::size_t output_bytes_written_{0};  ///< How many bytes of `output_buffer_` were written to the pipe.
 };
 
 }  // namespace waybill::transports

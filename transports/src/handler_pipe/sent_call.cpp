@@ -13,10 +13,10 @@ namespace waybill::transports {
 namespace {
 
 /// A call that has run for so long is stuck on one slow event, so its other events should go to other handlers.
-constexpr Duration kTrimAfter = 5 * kCallSlice;
+constexpr Duration kSlowCallThreshold = 5 * kCallTimeSlice;
 /// The service gets so long to answer a cancel. At a stop it is less, because the relay waits only a moment longer.
-constexpr Duration kTimeToAnswer = std::chrono::seconds{1};
-constexpr Duration kTimeToAnswerAtStop = std::chrono::milliseconds{100};
+constexpr Duration kCancelAnswerTimeout = std::chrono::seconds{1};
+constexpr Duration kCancelAnswerTimeoutAtStop = std::chrono::milliseconds{100};
 
 }  // namespace
 
@@ -26,48 +26,49 @@ SentCall::SentCall(LinkedService service, OpenCalls::Id id, std::deque<BegunEven
       deliveries_(std::move(deliveries)),
       time_budget_(deliveries_.front()->budget),
       started_at_(Clock::now()),
-      deadline_(started_at_ + std::min<Duration>(time_budget_, kCallSlice + service.handlers.timeout)) {}
+      deadline_(started_at_ + std::min<Duration>(time_budget_, kCallTimeSlice + service.handlers.timeout)) {}
 
-SentCall::Clock::time_point SentCall::due() const {
-  return may_be_trimmed() ? std::min<Clock::time_point>(deadline_, started_at_ + kTrimAfter) : deadline_;
+SentCall::Clock::time_point SentCall::next_action_time() const {
+  return may_recall_unstarted_events() ? std::min<Clock::time_point>(deadline_, started_at_ + kSlowCallThreshold)
+                                       : deadline_;
 }
 
 bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
   const std::optional<CallAnswer> answer = service_.calls.answer_to(id_);
-  if (answer) follow(*answer, window);
+  if (answer) end_handled_deliveries(*answer, window);
   const bool is_interrupted = is_delivery_interrupted();
-  if (is_interrupted && cancelled_ != Cancelled::no)
-    deadline_ = std::min<Clock::time_point>(deadline_, now + kTimeToAnswerAtStop);
-  else if (answer && cancelled_ == Cancelled::for_time)  // The handler may yet succeed.
+  if (is_interrupted && cancel_reason_ != CancelReason::no)
+    deadline_ = std::min<Clock::time_point>(deadline_, now + kCancelAnswerTimeoutAtStop);
+  else if (answer && cancel_reason_ == CancelReason::timed_out)  // The handler may yet succeed.
     deadline_ = std::max<Clock::time_point>(deadline_, started_at_ + time_budget_);
 
-  if ((answer && answer->is_final) || (cancelled_ != Cancelled::no && now >= deadline_)) {
+  if ((answer && answer->is_final) || (cancel_reason_ != CancelReason::no && now >= deadline_)) {
     finish(answer, window);
     return true;
   }
-  if (cancelled_ == Cancelled::no && (now >= deadline_ || is_interrupted)) {
-    cancel(now >= deadline_ ? Cancelled::for_time : Cancelled::for_stop, now);
-  } else if (may_be_trimmed() && now >= started_at_ + kTrimAfter) {
-    is_trimmed_ = true;
+  if (cancel_reason_ == CancelReason::no && (now >= deadline_ || is_interrupted)) {
+    cancel(now >= deadline_ ? CancelReason::timed_out : CancelReason::relay_stopping, now);
+  } else if (may_recall_unstarted_events() && now >= started_at_ + kSlowCallThreshold) {
+    has_recalled_unstarted_ = true;
     service_.pipes.write(trim_message(id_));
   }
   return false;
 }
 
 // After any answer, only the event that follows the handled ones may still run.
-void SentCall::follow(const CallAnswer& answer, IWindow& window) {
+void SentCall::end_handled_deliveries(const CallAnswer& answer, IWindow& window) {
   const std::size_t succeeded =
       std::min(answer.handled - std::min(answer.handled, handled_events_), deliveries_.size());
   put_back_all_but(succeeded + 1, window);
   for (std::size_t count = 0; count < succeeded; ++count, ++handled_events_, deliveries_.pop_front())
-    window.end(*deliveries_.front(), service_.calls.next_success());
+    window.end(*deliveries_.front(), service_.calls.next_success_outcome());
 }
 
-void SentCall::cancel(Cancelled why, Clock::time_point now) {
-  cancelled_ = why;
-  is_trimmed_ = true;
-  deadline_ = now + (why == Cancelled::for_time ? kTimeToAnswer : kTimeToAnswerAtStop);
-  service_.calls.ask_again(id_);
+void SentCall::cancel(CancelReason why, Clock::time_point now) {
+  cancel_reason_ = why;
+  has_recalled_unstarted_ = true;
+  deadline_ = now + (why == CancelReason::timed_out ? kCancelAnswerTimeout : kCancelAnswerTimeoutAtStop);
+  service_.calls.reset_progress(id_);
   service_.pipes.write(cancel_message(id_));
 }
 
@@ -92,20 +93,21 @@ void SentCall::put_back_all_but(std::size_t kept, IWindow& window) {
 
 /// Returns the outcome of the first event that was not handled, or nullopt if the service has not begun it.
 std::optional<Outcome> SentCall::failure_of(const std::optional<CallAnswer>& answer) const {
-  if (answer && answer->is_final && (cancelled_ == Cancelled::no || !answer->failure)) return answer->failure;
-  if (cancelled_ == Cancelled::for_stop) return Outcome::not_attempted("the relay stopped before the handler ended");
+  if (answer && answer->is_final && (cancel_reason_ == CancelReason::no || !answer->failure)) return answer->failure;
+  if (cancel_reason_ == CancelReason::relay_stopping)
+    return Outcome::not_attempted("the relay stopped before the handler ended");
   if (answer) {
     const Duration budget = std::chrono::duration_cast<std::chrono::milliseconds>(time_budget_);
     return failed_outcome(std::string{error_marks::kTheHandler} + "took longer than " +
                           format_duration(std::min(service_.handlers.timeout, budget)));
   }
-  Outcome outcome = Outcome::unavailable(error_marks::kServiceIsSilent);
+  Outcome outcome = Outcome::unavailable(error_marks::kHandlerServiceUnresponsive);
   outcome.in_doubt = deliveries_.size() == 1;
   return outcome;
 }
 
 void SentCall::abandon() {
-  if (cancelled_ == Cancelled::no) service_.pipes.write(cancel_message(id_));
+  if (cancel_reason_ == CancelReason::no) service_.pipes.write(cancel_message(id_));
   service_.calls.abandon(id_, handled_events_, {});
 }
 

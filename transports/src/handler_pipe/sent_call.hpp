@@ -31,20 +31,22 @@ class SentCall {
   void abandon();
 
   /// Returns when process_answers() has something to do, even if the service says nothing.
-  [[nodiscard]] Clock::time_point due() const;
+  [[nodiscard]] Clock::time_point next_action_time() const;
   /// Returns how many of its events are known to have succeeded.
   [[nodiscard]] std::size_t handled() const noexcept { return handled_events_; }
-  [[nodiscard]] Clock::time_point begun() const noexcept { return started_at_; }
+  [[nodiscard]] Clock::time_point started_at() const noexcept { return started_at_; }
 
  private:
-  enum class Cancelled { no, for_time, for_stop };
+  enum class CancelReason { no, timed_out, relay_stopping };
 
-  void follow(const CallAnswer& answer, IWindow& window);
-  void cancel(Cancelled why, Clock::time_point now);
+  void end_handled_deliveries(const CallAnswer& answer, IWindow& window);
+  void cancel(CancelReason why, Clock::time_point now);
   void finish(const std::optional<CallAnswer>& answer, IWindow& window);
   void put_back_all_but(std::size_t kept, IWindow& window);
   [[nodiscard]] std::optional<Outcome> failure_of(const std::optional<CallAnswer>& answer) const;
-  [[nodiscard]] bool may_be_trimmed() const noexcept { return !is_trimmed_ && deliveries_.size() > 1; }
+  [[nodiscard]] bool may_recall_unstarted_events() const noexcept {
+    return !has_recalled_unstarted_ && deliveries_.size() > 1;
+  }
 
   LinkedService service_;
   OpenCalls::Id id_;
@@ -53,8 +55,8 @@ class SentCall {
   Duration time_budget_;
   Clock::time_point started_at_;
   Clock::time_point deadline_;  ///< At this time the call is cancelled or, if it was, abandoned.
-  bool is_trimmed_{false};
-  Cancelled cancelled_{Cancelled::no};
+  bool has_recalled_unstarted_{false};
+  CancelReason cancel_reason_{CancelReason::no};
 };
 
 }  // namespace waybill::transports

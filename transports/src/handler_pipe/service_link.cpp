@@ -23,7 +23,7 @@ namespace {
 /// One line from the service, which must outlive it. Half a surrogate pair in an exception's message is no error.
 class ServiceMessage {
  public:
-  explicit ServiceMessage(std::string_view line) : fields_(json_fields(line, kMostFields)) {
+  explicit ServiceMessage(std::string_view line) : fields_(json_fields(line, kMaxMessageFields)) {
     if (text("kind").empty()) throw TransportError("the service has sent a line that is no message");
   }
 
@@ -37,7 +37,7 @@ class ServiceMessage {
     throw TransportError("the service has sent an answer without the number '" + name + "'");
   }
   /// Returns 0 for what is absent or no number, since a wrong wait is no reason to end the link.
-  [[nodiscard]] AskedWait milliseconds(std::string_view name) const {
+  [[nodiscard]] RequestedDelay milliseconds(std::string_view name) const {
     const std::string_view value = find(name);
     double count = 0;
     std::from_chars(value.data(), value.data() + value.size(), count);
@@ -45,7 +45,7 @@ class ServiceMessage {
   }
 
  private:
-  static constexpr std::size_t kMostFields = 64;
+  static constexpr std::size_t kMaxMessageFields = 64;
 
   [[nodiscard]] std::string_view find(std::string_view name) const {
     for (const auto& [key, value] : fields_)
@@ -56,14 +56,14 @@ class ServiceMessage {
   JsonFields fields_;
 };
 
-std::optional<Outcome> failure_in(const ServiceMessage& message) {
+std::optional<Outcome> parse_handler_failure(const ServiceMessage& message) {
   const std::string failure = message.text("failure");
   if (failure.empty()) return std::nullopt;
   std::string reason = message.text("reason");
   std::replace(reason.begin(), reason.end(), '\n', ' ');
   reason = printable_line(reason);
   // Without the words in front, an exception such as "connection refused" would read as a fault of the relay.
-  const AskedWait after = message.milliseconds("after_ms");
+  const RequestedDelay after = message.milliseconds("after_ms");
   if (failure == "later")
     return retry_later_outcome(std::string{error_marks::kTheHandler} + "asked to wait: " + reason, after);
   reason = std::string{error_marks::kTheHandler} + "failed: " + reason;
@@ -71,16 +71,16 @@ std::optional<Outcome> failure_in(const ServiceMessage& message) {
   return failure == "reject" ? Outcome::rejected(reason) : failed_outcome(reason);
 }
 
-CallAnswer answer_in(const ServiceMessage& message, bool is_final) {
-  return {is_final, message.number<std::size_t>("handled"), failure_in(message)};
+CallAnswer parse_call_answer(const ServiceMessage& message, bool is_final) {
+  return {is_final, message.number<std::size_t>("handled"), parse_handler_failure(message)};
 }
 
-void read_service(LinkedService service, const ServiceListener& listener) {
+void read_service_messages(LinkedService service, const ServiceListener& listener) {
   try {
     while (const std::optional<std::string> line = service.pipes.read_line()) {
       const ServiceMessage message{*line};
       if (const std::string kind = message.text("kind"); kind == "done" || kind == "progress")
-        service.calls.record(message.number<OpenCalls::Id>("call"), answer_in(message, kind == "done"));
+        service.calls.record(message.number<OpenCalls::Id>("call"), parse_call_answer(message, kind == "done"));
       else
         listener.on_request(kind);
     }
@@ -114,7 +114,7 @@ void ServiceLink::listen(ServiceHandlers handlers, ServiceListener listener) {
   impl_->calls = std::make_unique<OpenCalls>(handlers.concurrency);
   impl_->handlers = std::move(handlers);
   impl_->reader = detail::start_thread(
-      [service = impl_->service(), listener = std::move(listener)] { read_service(service, listener); });
+      [service = impl_->service(), listener = std::move(listener)] { read_service_messages(service, listener); });
 }
 
 void ServiceLink::send(const std::string& line) { impl_->pipes.write(line + '\n'); }

@@ -16,13 +16,13 @@
 namespace waybill::transports {
 namespace {
 
-constexpr std::size_t kMostEventsOfCall = 256;
-constexpr std::size_t kFullCallBytes = 128U << 10U;
+constexpr std::size_t kMaxEventsPerCall = 256;
+constexpr std::size_t kCallSizeThresholdBytes = 128U << 10U;
 
 /// Groups events into calls, and sends those to the service. Each slot of the window holds one call.
 ///
 /// One message for each event would be slow for quick handlers, and large calls would make events wait behind a slow
-/// one. So the size adapts: it doubles while calls end within kCallSlice, and otherwise falls to what the last call
+/// one. So the size adapts: it doubles while calls end within kCallTimeSlice, and otherwise falls to what the last call
 /// handled.
 class ServiceTransport final : public ITransport, private ISender {
  public:
@@ -52,24 +52,25 @@ class ServiceTransport final : public ITransport, private ISender {
     const std::uint64_t seen = service_.calls.version();
     const bool has_ended_some = process_answers(window);
     const bool waits_for_room = begin_calls(window);
-    if (!has_ended_some && (waits_for_room || !sent_.empty())) await(window, seen, wait);
-    while (!sent_.empty() && is_delivery_interrupted()) {
+    if (!has_ended_some && (waits_for_room || !sent_calls_.empty())) await_and_process_answers(window, seen, wait);
+    while (!sent_calls_.empty() && is_delivery_interrupted()) {
       const std::uint64_t latest = service_.calls.version();
-      if (!process_answers(window)) await(window, latest, kInterruptLook);
+      if (!process_answers(window)) await_and_process_answers(window, latest, kInterruptLook);
     }
   }
 
   void abandon() noexcept override {
     for (const UnsentCall& draft : unsent_calls_) service_.calls.close(draft.id);
-    for (SentCall& call : sent_) call.abandon();
+    for (SentCall& call : sent_calls_) call.abandon();
     unsent_calls_.clear();
-    sent_.clear();
+    sent_calls_.clear();
   }
 
-  void await(IWindow& window, std::uint64_t seen, Duration wait) {
+  void await_and_process_answers(IWindow& window, std::uint64_t seen, Duration wait) {
     const Clock::time_point now = Clock::now();
     wait = std::min<Duration>(wait, kInterruptLook);
-    for (const SentCall& call : sent_) wait = std::min(wait, std::chrono::ceil<Duration>(call.due() - now));
+    for (const SentCall& call : sent_calls_)
+      wait = std::min(wait, std::chrono::ceil<Duration>(call.next_action_time() - now));
     service_.calls.await_change(seen, wait);
     process_answers(window);
   }
@@ -78,24 +79,25 @@ class ServiceTransport final : public ITransport, private ISender {
   bool process_answers(IWindow& window) {
     const Clock::time_point now = Clock::now();
     bool has_ended_some = false;
-    for (auto call = sent_.begin(); call != sent_.end();) {
+    for (auto call = sent_calls_.begin(); call != sent_calls_.end();) {
       const std::size_t before = call->handled();
       const bool is_over = call->process_answers(window, now);
       has_ended_some = has_ended_some || is_over || call->handled() > before;
-      if (is_over) adapt_call_size(call->handled(), now - call->begun() < kCallSlice);
-      call = is_over ? sent_.erase(call) : std::next(call);
+      if (is_over) adapt_call_size(call->handled(), now - call->started_at() < kCallTimeSlice);
+      call = is_over ? sent_calls_.erase(call) : std::next(call);
     }
     return has_ended_some;
   }
 
   void adapt_call_size(std::size_t handled, bool was_quick) {
-    call_size_ = std::clamp<std::size_t>(was_quick ? std::max(call_size_, 2 * handled) : handled, 1, kMostEventsOfCall);
+    events_per_call_ =
+        std::clamp<std::size_t>(was_quick ? std::max(events_per_call_, 2 * handled) : handled, 1, kMaxEventsPerCall);
   }
 
   /// Returns whether an event is ready, and waits only because abandoned calls or other workers have the slots.
   bool begin_calls(IWindow& window) {
     if (const std::string outage = service_.calls.outage(); !outage.empty()) {
-      refuse_all(window, outage);
+      end_all_as_unavailable(window, outage);
       return false;
     }
     const bool waits_for_room = open_unsent_calls(window);
@@ -107,7 +109,7 @@ class ServiceTransport final : public ITransport, private ISender {
     for (; !unsent_calls_.empty(); unsent_calls_.pop_front()) {
       UnsentCall& draft = unsent_calls_.front();
       const std::string text = draft.message.text(draft.id);
-      sent_.emplace_back(service_, draft.id, std::move(draft.deliveries));
+      sent_calls_.emplace_back(service_, draft.id, std::move(draft.deliveries));
       service_.pipes.write(text);
     }
     return waits_for_room;
@@ -115,9 +117,9 @@ class ServiceTransport final : public ITransport, private ISender {
 
   /// Gives each free slot its first event. Returns as begin_calls().
   bool open_unsent_calls(IWindow& window) {
-    while (sent_.size() + unsent_calls_.size() < slots()) {
+    while (sent_calls_.size() + unsent_calls_.size() < slots()) {
       UnsentCall draft{};
-      if (!add_next(draft, window)) return false;
+      if (!add_next_ready_event(draft, window)) return false;
       const std::optional<OpenCalls::Id> id = service_.calls.open();
       if (!id) {
         window.put_back(*draft.deliveries.front());
@@ -131,19 +133,19 @@ class ServiceTransport final : public ITransport, private ISender {
 
   /// Returns whether the draft has got one more event.
   bool try_add_event(UnsentCall& draft, IWindow& window) {
-    if (draft.deliveries.size() >= call_size_ || draft.message.size() >= kFullCallBytes) return false;
+    if (draft.deliveries.size() >= events_per_call_ || draft.message.size() >= kCallSizeThresholdBytes) return false;
     if (BegunEvent* follower = window.begin_follower(*draft.deliveries.back())) {
       if (!add(*follower, draft)) return true;
       window.put_back(*follower);  // It gets its outcome only when its own turn has come.
     }
-    return add_next(draft, window);
+    return add_next_ready_event(draft, window);
   }
 
-  bool add_next(UnsentCall& draft, IWindow& window) {
+  bool add_next_ready_event(UnsentCall& draft, IWindow& window) {
     while (BegunEvent* next = window.begin_next()) {
       std::optional<Outcome> outcome = add(*next, draft);
       if (!outcome) return true;
-      service_.calls.forget(*next->event);
+      service_.calls.forget_late_outcome(*next->event);
       window.end(*next, std::move(*outcome));
     }
     return false;
@@ -160,7 +162,7 @@ class ServiceTransport final : public ITransport, private ISender {
       outcome.endpoint.event_type = true;
       return outcome;
     }
-    if (std::optional<Outcome> known = service_.calls.recall(event)) return known;
+    if (std::optional<Outcome> known = service_.calls.outcome_from_abandoned_call(event)) return known;
     try {
       draft.message.add(event);
     } catch (const InvalidEvent& error) {
@@ -171,20 +173,21 @@ class ServiceTransport final : public ITransport, private ISender {
   }
 
   // Ends all ready events as unavailable. They are all begun before the first is ended, because that outcome makes
-  // the window release the waiting ones, and OpenCalls::recall() must see every claim of an abandoned event.
-  void refuse_all(IWindow& window, const std::string& outage) const {
+  // the window release the waiting ones, and OpenCalls::outcome_from_abandoned_call() must see every claim of an
+  // abandoned event.
+  void end_all_as_unavailable(IWindow& window, const std::string& outage) const {
     std::vector<BegunEvent*> refused;
     while (BegunEvent* next = window.begin_next()) refused.push_back(next);
     for (BegunEvent* delivery : refused) {
-      (void)service_.calls.recall(*delivery->event);
+      (void)service_.calls.outcome_from_abandoned_call(*delivery->event);
       window.end(*delivery, Outcome::unavailable(outage));
     }
   }
 
   LinkedService service_;
-  std::size_t call_size_{1};  ///< The most events for one call: as many as lately fitted into kCallSlice.
+  std::size_t events_per_call_{1};  ///< The most events for one call: as many as lately fitted into kCallTimeSlice.
   std::deque<UnsentCall> unsent_calls_;
-  std::list<SentCall> sent_;
+  std::list<SentCall> sent_calls_;
 };
 
 }  // namespace

@@ -22,11 +22,11 @@ namespace waybill::transports {
 namespace answer {
 namespace {
 
-constexpr std::size_t kShownCharacters = 200;
-constexpr std::size_t kRun = 16;          ///< A common substring of this length is no coincidence.
-constexpr std::size_t kShortestText = 6;  ///< A shorter match counts only as a whole word.
-constexpr std::size_t kShortestWord = 4;
-constexpr std::size_t kAbsent = std::string_view::npos;
+constexpr std::size_t kMaxShownCharacters = 200;
+constexpr std::size_t kMatchWindowBytes = 16;       ///< A common substring of this length is no coincidence.
+constexpr std::size_t kMinSubstringMatchBytes = 6;  ///< A shorter match counts only as a whole word.
+constexpr std::size_t kMinWholeWordMatchBytes = 4;
+constexpr std::size_t kNotFound = std::string_view::npos;
 
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
@@ -38,12 +38,12 @@ int hex_at(std::string_view text, std::size_t at, std::size_t digits) {
   return static_cast<int>(detail::parse_number<unsigned>(text.substr(at, digits), 16).value_or(-1U));
 }
 
-struct Escape {
+struct DecodedEscape {
   std::size_t size;
-  std::string meaning;
+  std::string decoded;
 };
 
-Escape backslash_escape(std::string_view text) {
+DecodedEscape backslash_escape(std::string_view text) {
   if (text.size() > 1 && (text[1] == 'n' || text[1] == 'r' || text[1] == 't')) return {2, {}};
   const int code = text.starts_with("\\u") ? hex_at(text, 2, 4) : -1;
   if (code < 0) return {1, {}};
@@ -53,13 +53,13 @@ Escape backslash_escape(std::string_view text) {
 }
 
 /// Decodes the escape with which the text begins. A character that begins none stands for itself.
-Escape escape_at(std::string_view text) {
+DecodedEscape escape_at(std::string_view text) {
   if (text.front() == '\\') return backslash_escape(text);
   if (text.front() == '%') {
     std::size_t at = 1;
     while (hex_at(text, at, 2) == '%' && hex_at(text, at + 2, 2) >= 0) at += 2;  // it was escaped more than once
     const int byte = hex_at(text, at, 2);
-    return byte < 0 ? Escape{1, "%"} : Escape{at + 2, std::string(1, static_cast<char>(byte))};
+    return byte < 0 ? DecodedEscape{1, "%"} : DecodedEscape{at + 2, std::string(1, static_cast<char>(byte))};
   }
   constexpr auto kEntities = std::to_array<std::pair<std::string_view, char>>({{"&amp;", '&'},
                                                                                {"&quot;", '"'},
@@ -72,14 +72,14 @@ Escape escape_at(std::string_view text) {
                                                                                {"&gt;", '>'},
                                                                                {"&#x2F;", '/'},
                                                                                {"&#x3D;", '='}});
-  for (const auto& [entity, meaning] : kEntities)
-    if (text.starts_with(entity)) return {entity.size(), std::string(1, meaning)};
+  for (const auto& [entity, decoded] : kEntities)
+    if (text.starts_with(entity)) return {entity.size(), std::string(1, decoded)};
   return {1, "&"};
 }
 
 /// Calls `take(byte, begin, end)` with each byte of the normalized text and the range that it came from.
 template <class Take>
-void fold(std::string_view text, const Take& take) {
+void for_each_normalized_byte(std::string_view text, const Take& take) {
   const auto put = [&](char c, std::size_t begin, std::size_t end) {
     const bool is_blank = static_cast<unsigned char>(c) <= ' ' || c == '+';  // as forms write a blank
     if (!is_blank && c != '\\') take(c == '\'' ? '"' : lower(c), begin, end);
@@ -90,55 +90,55 @@ void fold(std::string_view text, const Take& take) {
       ++at;
       continue;
     }
-    const Escape escape = escape_at(text.substr(at));
-    for (const char c : escape.meaning) put(c, at, at + escape.size);
+    const DecodedEscape escape = escape_at(text.substr(at));
+    for (const char c : escape.decoded) put(c, at, at + escape.size);
     at += escape.size;
   }
 }
 
-std::string folded(std::string_view text) {
+std::string normalized_for_matching(std::string_view text) {
   std::string all(text.size(), '\0');  // no escape is shorter than its meaning
   char* end = all.data();
-  fold(text, [&end](char c, std::size_t, std::size_t) { *end++ = c; });
+  for_each_normalized_byte(text, [&end](char c, std::size_t, std::size_t) { *end++ = c; });
   all.resize(static_cast<std::size_t>(end - all.data()));
   return all;
 }
 
-/// A hash set of all substrings of kRun bytes in a text of at most kHead, so that one pass searches another text for
-/// them all.
+/// A hash set of all substrings of kMatchWindowBytes bytes in a text of at most kHead, so that one pass searches
+/// another text for them all.
 class SubstringIndex {
  public:
   explicit SubstringIndex(std::string_view text)
       : text_(text), slots_(std::bit_ceil(std::max<std::size_t>(8 * text.size(), 1024))) {
-    for (std::size_t at = 0; at + kRun <= text.size(); ++at)
-      slot_of(&text[at]).end = static_cast<std::uint16_t>(at + kRun);
+    for (std::size_t at = 0; at + kMatchWindowBytes <= text.size(); ++at)
+      slot_of(&text[at]).end = static_cast<std::uint16_t>(at + kMatchWindowBytes);
   }
 
   /// Forgets those that the other text does not have.
   void retain_substrings_of(std::string_view other) {
-    for (Slot& slot : slots_) slot.is_kept = false;
-    for (std::size_t at = 0; at + kRun <= other.size(); ++at) slot_of(&other[at]).is_kept = true;
+    for (Slot& slot : slots_) slot.is_in_other_text = false;
+    for (std::size_t at = 0; at + kMatchWindowBytes <= other.size(); ++at) slot_of(&other[at]).is_in_other_text = true;
   }
 
   [[nodiscard]] bool has(const char* run) {
     const Slot& slot = slot_of(run);
-    return slot.end != 0 && slot.is_kept;
+    return slot.end != 0 && slot.is_in_other_text;
   }
 
  private:
   struct Slot {
     std::uint16_t end{0};  ///< The slot's run ends here in the text; a free slot has 0.
-    bool is_kept{true};
+    bool is_in_other_text{true};
   };
 
   /// Returns the slot of an equal run, or else a free one.
   Slot& slot_of(const char* run) {
     std::array<std::uint64_t, 2> halves{};
-    std::memcpy(halves.data(), run, kRun);
+    std::memcpy(halves.data(), run, kMatchWindowBytes);
     const std::uint64_t hash = halves[0] * 0x9E3779B97F4A7C15U + halves[1] * 0xC2B2AE3D27D4EB4FU;
     for (auto at = static_cast<std::size_t>(hash >> 48U);; ++at) {
       Slot& slot = slots_[at & (slots_.size() - 1)];
-      if (slot.end == 0 || std::memcmp(&text_[slot.end - kRun], run, kRun) == 0) return slot;
+      if (slot.end == 0 || std::memcmp(&text_[slot.end - kMatchWindowBytes], run, kMatchWindowBytes) == 0) return slot;
     }
   }
 
@@ -147,10 +147,10 @@ class SubstringIndex {
 };
 
 /// Accepts a key like `shipping_address_line_2`, which tells what is wrong, but not an id or address used as a key.
-bool is_member_name(std::string_view text, std::string_view body) {
+bool is_json_key_of_body(std::string_view text, std::string_view body) {
   const auto fits = [](char c) { return is_alnum(c) || c == '_' || c == '-'; };
   return std::all_of(text.begin(), text.end(), fits) && std::count_if(text.begin(), text.end(), is_digit) <= 2 &&
-         body.find('"' + std::string{text} + "\":") != kAbsent;
+         body.find('"' + std::string{text} + "\":") != kNotFound;
 }
 
 /// Returns the value after `key` in lower case and without `-` and `_`, or "" if there is none.
@@ -169,7 +169,7 @@ std::string charset_after(std::string_view key, std::string_view text) {
 }
 
 /// Returns iconv's name for a known character set, or "". A receiver must not be able to pick any converter.
-std::string converter_of(const std::string& charset) {
+std::string iconv_name_of_charset(const std::string& charset) {
   // Senders that name an older set often use the characters of its successor.
   constexpr auto kNames = std::to_array<std::pair<std::string_view, const char*>>(
       {{"gbk", "GB18030"},     {"gb2312", "GB18030"},        {"gb18030", "GB18030"}, {"cp936", "GB18030"},
@@ -187,7 +187,7 @@ std::string converter_of(const std::string& charset) {
 }
 
 /// A character that the end cuts in two is left out.
-std::string converted(std::string bytes, const std::string& from) {
+std::string converted_to_utf8(std::string bytes, const std::string& from) {
   iconv_t converter = ::iconv_open("UTF-8", from.c_str());
   if (reinterpret_cast<std::intptr_t>(converter) == -1) return bytes;
   std::string text(4 * bytes.size(), '\0');
@@ -196,7 +196,7 @@ std::string converted(std::string bytes, const std::string& from) {
   std::size_t left = bytes.size();
   std::size_t room = text.size();
   const std::size_t unit = from.starts_with("UTF-16") ? 2 : 1;
-  while (::iconv(converter, &in, &left, &out, &room) == kAbsent && errno == EILSEQ && left >= unit && room > 0) {
+  while (::iconv(converter, &in, &left, &out, &room) == kNotFound && errno == EILSEQ && left >= unit && room > 0) {
     in += unit;
     left -= unit;
     *out++ = '?';
@@ -211,8 +211,8 @@ std::string converted(std::string bytes, const std::string& from) {
 }  // namespace answer
 
 std::string answer_in_utf8(std::string_view head, std::string_view content_type, bool is_cut) {
-  if (head.starts_with("\xFF\xFE")) return answer::converted(std::string{head.substr(2)}, "UTF-16LE");
-  if (head.starts_with("\xFE\xFF")) return answer::converted(std::string{head.substr(2)}, "UTF-16BE");
+  if (head.starts_with("\xFF\xFE")) return answer::converted_to_utf8(std::string{head.substr(2)}, "UTF-16LE");
+  if (head.starts_with("\xFE\xFF")) return answer::converted_to_utf8(std::string{head.substr(2)}, "UTF-16BE");
   const bool is_marked = head.starts_with("\xEF\xBB\xBF");
   if (is_marked) head.remove_prefix(3);
   const std::string_view whole = is_cut ? whole_characters(head) : head;
@@ -222,17 +222,17 @@ std::string answer_in_utf8(std::string_view head, std::string_view content_type,
   std::string charset = answer::charset_after("charset=", content_type);
   for (const char* key : {"encoding=", "charset="})
     if (charset.empty() && !is_utf8) charset = answer::charset_after(key, head);
-  const std::string converter = answer::converter_of(charset);
+  const std::string converter = answer::iconv_name_of_charset(charset);
   // Servers name Latin-1 by default, whatever their program writes; real Latin-1 is next to never valid UTF-8.
   if (converter.empty() || (converter == "CP1252" && is_utf8)) return std::string{whole};
-  return answer::converted(std::string{head}, converter);
+  return answer::converted_to_utf8(std::string{head}, converter);
 }
 
 MaskedAnswer::MaskedAnswer(std::string_view text, bool is_cut)
     : text_(text.size() > kHead ? whole_characters(text.substr(0, kHead)) : text),
-      is_cut_(is_cut || text.size() > kHead) {
+      is_truncated_(is_cut || text.size() > kHead) {
   source_ranges_.reserve(text_.size());
-  answer::fold(text_, [this](char c, std::size_t begin, std::size_t end) {
+  answer::for_each_normalized_byte(text_, [this](char c, std::size_t begin, std::size_t end) {
     normalized_text_ += c;
     source_ranges_.push_back({static_cast<std::uint16_t>(begin), static_cast<std::uint16_t>(end)});
   });
@@ -245,58 +245,60 @@ bool MaskedAnswer::is_whole_word(std::size_t at, std::size_t size) const {
   return (begin == 0 || !answer::is_alnum(text_[begin - 1])) && (end == text_.size() || !answer::is_alnum(text_[end]));
 }
 
-std::vector<bool> MaskedAnswer::matches_of(std::string_view sent, std::size_t shortest) const {
+std::vector<bool> MaskedAnswer::bytes_matching(std::string_view sent, std::size_t shortest) const {
   std::vector<bool> marks(normalized_text_.size());
-  if (sent.size() >= answer::kRun && normalized_text_.size() >= answer::kRun) {
+  if (sent.size() >= answer::kMatchWindowBytes && normalized_text_.size() >= answer::kMatchWindowBytes) {
     const bool is_longer = sent.size() > normalized_text_.size();  // a body may have any size
     answer::SubstringIndex runs(is_longer ? std::string_view{normalized_text_} : sent);
     if (is_longer) runs.retain_substrings_of(sent);
-    for (std::size_t at = 0; at + answer::kRun <= normalized_text_.size(); ++at)
+    for (std::size_t at = 0; at + answer::kMatchWindowBytes <= normalized_text_.size(); ++at)
       if (runs.has(&normalized_text_[at]))
-        std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), answer::kRun, true);
+        std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), answer::kMatchWindowBytes, true);
   } else if (sent.size() >= shortest) {
-    for (std::size_t at = normalized_text_.find(sent); at != answer::kAbsent; at = normalized_text_.find(sent, at + 1))
-      if (sent.size() >= answer::kShortestText || is_whole_word(at, sent.size()))
+    for (std::size_t at = normalized_text_.find(sent); at != answer::kNotFound;
+         at = normalized_text_.find(sent, at + 1))
+      if (sent.size() >= answer::kMinSubstringMatchBytes || is_whole_word(at, sent.size()))
         std::fill_n(marks.begin() + static_cast<std::ptrdiff_t>(at), sent.size(), true);
   }
   return marks;
 }
 
-void MaskedAnswer::hide_piece(std::string_view piece, std::size_t shortest) {
-  const std::string sent = answer::folded(piece);
+void MaskedAnswer::mask_occurrences(std::string_view piece, std::size_t shortest) {
+  const std::string sent = answer::normalized_for_matching(piece);
   if (sent.size() < shortest) return;
-  const std::vector<bool> marks = matches_of(sent, shortest);
+  const std::vector<bool> marks = bytes_matching(sent, shortest);
   for (std::size_t at = 0; at < marks.size(); ++at)
     if (marks[at]) is_byte_masked_[at] = true;
   // The cut may have left too little of it to be found.
-  for (std::size_t size = 2; is_cut_ && size < std::min(sent.size(), answer::kRun); ++size)
+  for (std::size_t size = 2; is_truncated_ && size < std::min(sent.size(), answer::kMatchWindowBytes); ++size)
     if (normalized_text_.ends_with(std::string_view{sent}.substr(0, size)))
       std::fill(is_byte_masked_.end() - static_cast<std::ptrdiff_t>(size), is_byte_masked_.end(), true);
 }
 
 void MaskedAnswer::hide_secret(std::string_view secret) {
-  if (normalized_text_.size() < answer::kShortestWord) return;
-  hide_piece(secret, answer::kShortestWord);
+  if (normalized_text_.size() < answer::kMinWholeWordMatchBytes) return;
+  mask_occurrences(secret, answer::kMinWholeWordMatchBytes);
   // A receiver names the KEY of `Bearer KEY`, `code=KEY` and `session=KEY; lang=en` by itself.
   secret.remove_prefix(std::min(secret.find_first_not_of(' '), secret.size()));
-  for (std::size_t mark = secret.find_first_of(" ="); mark != answer::kAbsent; mark = secret.find_first_of(" =")) {
+  for (std::size_t mark = secret.find_first_of(" ="); mark != answer::kNotFound; mark = secret.find_first_of(" =")) {
     secret.remove_prefix(mark + 1);
-    hide_piece(secret.substr(0, secret.find_first_of(" ;,")), answer::kShortestText);
+    mask_occurrences(secret.substr(0, secret.find_first_of(" ;,")), answer::kMinSubstringMatchBytes);
   }
 }
 
 void MaskedAnswer::hide_body(std::string_view body) {
   // Most answers to a success are too short to hold a run of a body, which then need not be read.
-  if (normalized_text_.size() < (body.size() > kHead ? answer::kRun : answer::kShortestText)) return;
-  const std::string sent = answer::folded(body);
-  const std::vector<bool> marks = matches_of(sent, answer::kShortestText);
+  if (normalized_text_.size() < (body.size() > kHead ? answer::kMatchWindowBytes : answer::kMinSubstringMatchBytes))
+    return;
+  const std::string sent = answer::normalized_for_matching(body);
+  const std::vector<bool> marks = bytes_matching(sent, answer::kMinSubstringMatchBytes);
   constexpr std::string_view kPunctuation = "{}[],:\"";
   for (std::size_t begin = 0, end = 0; begin < marks.size(); begin = std::max(end, begin + 1)) {
     for (end = begin; end < marks.size() && marks[end];) ++end;
     std::string_view match = std::string_view{normalized_text_}.substr(begin, end - begin);
     match.remove_prefix(std::min(match.find_first_not_of(kPunctuation), match.size()));
     match = match.substr(0, match.find_last_not_of(kPunctuation) + 1);
-    if (!match.empty() && !answer::is_member_name(match, sent))
+    if (!match.empty() && !answer::is_json_key_of_body(match, sent))
       std::fill_n(is_byte_masked_.begin() + (match.data() - normalized_text_.data()), match.size(), true);
   }
 }
@@ -317,9 +319,10 @@ std::string MaskedAnswer::shown() const {
   text.append(text_, done);
   std::replace_if(text.begin(), text.end(), is_json_blank, ' ');
   const std::size_t first = std::min(text.find_first_not_of(' '), text.size());
-  text = printable_line(std::string_view{text}.substr(first, 4 * answer::kShownCharacters));
+  text = printable_line(std::string_view{text}.substr(first, 4 * answer::kMaxShownCharacters));
   std::size_t end = 0;
-  for (std::size_t count = 0; end < text.size() && (continues(text[end]) || count++ < answer::kShownCharacters);) ++end;
+  for (std::size_t count = 0; end < text.size() && (continues(text[end]) || count++ < answer::kMaxShownCharacters);)
+    ++end;
   text.resize(end);
   return text.erase(text.find_last_not_of(' ') + 1);
 }

@@ -36,12 +36,12 @@ class MaskedAnswer {
     std::uint16_t begin;
     std::uint16_t end;
   };
-  void hide_piece(std::string_view piece, std::size_t shortest);
-  [[nodiscard]] std::vector<bool> matches_of(std::string_view sent, std::size_t shortest) const;
+  void mask_occurrences(std::string_view piece, std::size_t shortest);
+  [[nodiscard]] std::vector<bool> bytes_matching(std::string_view sent, std::size_t shortest) const;
   [[nodiscard]] bool is_whole_word(std::size_t at, std::size_t size) const;
 
   std::string text_;
-  bool is_cut_;
+  bool is_truncated_;
   std::string normalized_text_;           ///< The text is compared in this normalized form.
   std::vector<ByteRange> source_ranges_;  ///< The list gives the range in `text_` of each byte of `normalized_text_`.
   std::vector<bool> is_byte_masked_;      ///< The mask says which bytes of `normalized_text_` are masked.

@@ -22,7 +22,7 @@ void require_readable_file(const std::string& file, const char* option) {
 }
 
 /// Reads it as libcurl will for each request. The message leaves it out: a mistyped one has its password anywhere.
-void require_proxy(const std::string& proxy) {
+void require_valid_proxy(const std::string& proxy) {
   if (proxy.empty()) return;
   constexpr std::array<std::string_view, 7> kSchemes{"http",    "https",  "socks",  "socks4",
                                                      "socks4a", "socks5", "socks5h"};
@@ -42,7 +42,7 @@ void require_usable_files_and_proxy(const HttpOptions& options) {
   require_readable_file(options.ca_file, "ca_file");
   require_readable_file(options.client_cert_file, "client_cert_file");
   require_readable_file(options.client_key_file, "client_key_file");
-  require_proxy(options.proxy);
+  require_valid_proxy(options.proxy);
 }
 
 std::string key_of_tls_files(const HttpOptions& options) {

@@ -26,7 +26,7 @@ inline constexpr std::array<CurlError, 19> kCurlErrors{{
     {CURLE_PEER_FAILED_VERIFICATION, Ended::Kind::away, error_marks::kUntrustedCertificate},
     {CURLE_SSL_CERTPROBLEM, Ended::Kind::away, error_marks::kOwnCertificateUnusable},
     {CURLE_SSL_CIPHER, Ended::Kind::away, error_marks::kTlsFailed},
-    {CURLE_SSL_CACERT_BADFILE, Ended::Kind::away, error_marks::kAuthoritiesUnreadable},
+    {CURLE_SSL_CACERT_BADFILE, Ended::Kind::away, error_marks::kCaFileUnreadable},
     {CURLE_SSL_ISSUER_ERROR, Ended::Kind::away, error_marks::kUntrustedCertificate},
     {CURLE_PROXY, Ended::Kind::away, error_marks::kProxyRefuses},
     {CURLE_OUT_OF_MEMORY, Ended::Kind::away, "out of memory"},
@@ -34,8 +34,8 @@ inline constexpr std::array<CurlError, 19> kCurlErrors{{
     {CURLE_RECV_ERROR, Ended::Kind::silent, "reset: the connection broke"},
     {CURLE_SEND_ERROR, Ended::Kind::silent, "reset: the connection broke"},
     {CURLE_PARTIAL_FILE, Ended::Kind::silent, "the connection was closed in the middle of the answer"},
-    {CURLE_WEIRD_SERVER_REPLY, Ended::Kind::silent, error_marks::kNoHttp},
-    {CURLE_UNSUPPORTED_PROTOCOL, Ended::Kind::silent, error_marks::kNoHttp},
+    {CURLE_WEIRD_SERVER_REPLY, Ended::Kind::silent, error_marks::kResponseIsNotHttp},
+    {CURLE_UNSUPPORTED_PROTOCOL, Ended::Kind::silent, error_marks::kResponseIsNotHttp},
     {CURLE_HTTP2_STREAM, Ended::Kind::silent, "the stream was reset"},
 }};
 

@@ -57,13 +57,13 @@ std::string consume_character_reference(std::string_view& text) {
 }
 
 /// Such a tag may stand within a word.
-bool is_inline(std::string_view name) {
+bool is_inline_tag(std::string_view name) {
   constexpr std::array<std::string_view, 9> kInline{"a", "b", "i", "u", "em", "strong", "code", "wbr", "mark"};
   name.remove_prefix(name.starts_with('/') ? 1 : 0);
   return std::find(kInline.begin(), kInline.end(), name) != kInline.end();
 }
 
-void add_blank(std::string& words) {
+void append_single_space(std::string& words) {
   if (!words.empty() && words.back() != ' ') words += ' ';
 }
 
@@ -92,17 +92,17 @@ std::string words_of_html(std::string_view page) {
       page.remove_prefix(std::min<std::size_t>(3, page.size()));
     } else if (c == '<' && (html::is_letter(next) || next == '/' || next == '!' || next == '?')) {
       const std::string name = html::consume_tag(page);
-      if (!html::is_inline(name)) html::add_blank(*words);
+      if (!html::is_inline_tag(name)) html::append_single_space(*words);
       if (name == "style" || name == "script" || name == "svg") page = html::suffix_starting_at("</" + name, page);
       words = name == "title" ? &title : &body;
     } else if (c == '&') {
       *words += html::consume_character_reference(page);
     } else {
-      html::is_blank(c) ? html::add_blank(*words) : words->push_back(c);
+      html::is_blank(c) ? html::append_single_space(*words) : words->push_back(c);
       page.remove_prefix(1);
     }
   }
-  html::add_blank(body);
+  html::append_single_space(body);
   return body.find(title) == std::string::npos ? title + body : body;
 }
 

@@ -23,7 +23,7 @@ HttpPoller::Pool::Pool(HttpPoller& poller, std::size_t most_connections) : polle
 HttpPoller::Pool::~Pool() {
   curl_multi_cleanup(handle_);
   for (std::size_t at = poller_.pool_of_descriptor_.size(); at-- > 0;)
-    if (poller_.pool_of_descriptor_[at] == this) poller_.forget(poller_.poll_descriptors_[at].fd);
+    if (poller_.pool_of_descriptor_[at] == this) poller_.unwatch_socket(poller_.poll_descriptors_[at].fd);
 }
 
 int HttpPoller::Pool::on_socket(CURL* /*request*/, curl_socket_t socket, int what, void* self,
@@ -32,16 +32,16 @@ int HttpPoller::Pool::on_socket(CURL* /*request*/, curl_socket_t socket, int wha
   const auto events = static_cast<short>((what == CURL_POLL_IN || what == CURL_POLL_INOUT ? POLLIN : 0) |
                                          (what == CURL_POLL_OUT || what == CURL_POLL_INOUT ? POLLOUT : 0));
   if (events == 0)
-    pool.poller_.forget(socket);
+    pool.poller_.unwatch_socket(socket);
   else
-    pool.poller_.watch(pool, socket, events);
+    pool.poller_.watch_socket(pool, socket, events);
   return 0;
 } catch (const std::bad_alloc&) {
   return -1;
 }
 
 int HttpPoller::Pool::on_timer(CURLM* /*handle*/, long milliseconds, void* self) noexcept {
-  static_cast<Pool*>(self)->timer_ =
+  static_cast<Pool*>(self)->timer_due_at_ =
       milliseconds < 0 ? std::nullopt : std::optional(steady_time() + std::chrono::milliseconds{milliseconds});
   return 0;
 }
@@ -78,7 +78,7 @@ std::shared_ptr<HttpPoller::Pool> HttpPoller::pool(const std::string& key, std::
   return pools_.emplace(key, std::make_shared<Pool>(*this, most_connections)).first->second;
 }
 
-void HttpPoller::watch(Pool& pool, int socket, short events) {
+void HttpPoller::watch_socket(Pool& pool, int socket, short events) {
   const auto [place, is_new] = index_by_socket_.try_emplace(socket, poll_descriptors_.size());
   if (is_new) {
     poll_descriptors_.emplace_back();
@@ -88,7 +88,7 @@ void HttpPoller::watch(Pool& pool, int socket, short events) {
   pool_of_descriptor_[place->second] = &pool;
 }
 
-void HttpPoller::forget(int socket) {
+void HttpPoller::unwatch_socket(int socket) {
   const auto place = index_by_socket_.find(socket);
   if (place == index_by_socket_.end()) return;
   const std::size_t at = place->second;
@@ -103,11 +103,11 @@ void HttpPoller::forget(int socket) {
 void HttpPoller::poll(Duration wait) {
   // A request that was just added begins with its timer.
   for (const auto& [key, pool] : pools_) {
-    if (pool->timer_ && *pool->timer_ <= steady_time()) {
-      pool->timer_.reset();  // It fires once. libcurl sets the next one while it acts.
+    if (pool->timer_due_at_ && *pool->timer_due_at_ <= steady_time()) {
+      pool->timer_due_at_.reset();  // It fires once. libcurl sets the next one while it acts.
       if (pool->run_socket_action(CURL_SOCKET_TIMEOUT, 0)) wait = Duration{0};
     }
-    if (pool->timer_) wait = std::min(wait, *pool->timer_ - steady_time());
+    if (pool->timer_due_at_) wait = std::min(wait, *pool->timer_due_at_ - steady_time());
   }
   const auto longest = std::chrono::ceil<std::chrono::milliseconds>(std::max(wait, Duration{0}));
   if (::poll(poll_descriptors_.data(), poll_descriptors_.size(), static_cast<int>(longest.count())) <= 0) return;

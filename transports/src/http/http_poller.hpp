@@ -51,7 +51,7 @@ class HttpPoller final : public IPoller {
 
     HttpPoller& poller_;
     CURLM* handle_;
-    std::optional<Duration> timer_;  ///< libcurl wants to be called at this steady time.
+    std::optional<Duration> timer_due_at_;  ///< libcurl wants to be called at this steady time.
   };
 
   /// Throws TransportError if the process has no descriptor left, and so does pool().
@@ -68,8 +68,8 @@ class HttpPoller final : public IPoller {
   void wake() noexcept override;
 
  private:
-  void watch(Pool& pool, int socket, short events);
-  void forget(int socket);
+  void watch_socket(Pool& pool, int socket, short events);
+  void unwatch_socket(int socket);
 
   std::vector<pollfd> poll_descriptors_;   ///< The first is the eventfd of wake(), and the others are sockets.
   std::vector<Pool*> pool_of_descriptor_;  ///< It has an entry for each of poll_descriptors_.

@@ -13,7 +13,7 @@ HttpSender::HttpSender(HttpOptions options)
     : options_(std::move(options)),
       writer_(options_),
       client_(options_),
-      requests_(options_.concurrency),
+      delivery_by_slot_(options_.concurrency),
       free_slots_(options_.concurrency) {
   std::iota(free_slots_.begin(), free_slots_.end(), std::size_t{0});
 }
@@ -28,7 +28,7 @@ void HttpSender::advance(IWindow& window, Duration wait) {
 }
 
 void HttpSender::fill_slots(IWindow& window) {
-  while (!free_slots_.empty() && !is_retired_) {
+  while (!free_slots_.empty() && !starts_no_new_requests_) {
     BegunEvent* const delivery = window.begin_next();
     if (delivery == nullptr) return;
     start(window, *delivery);
@@ -37,9 +37,9 @@ void HttpSender::fill_slots(IWindow& window) {
 
 void HttpSender::await_answer(IWindow& window, Duration wait) {
   if (const std::optional<Ended> ended = client_.next(wait)) {
-    take(window, *ended);
+    end_delivery_with_response(window, *ended);
   } else if (client_.idle()) {
-    for (BegunEvent* const delivery : requests_)
+    for (BegunEvent* const delivery : delivery_by_slot_)
       if (delivery != nullptr) window.end(*delivery, Outcome::not_attempted("the relay stopped"));
     abandon();
   }
@@ -47,8 +47,8 @@ void HttpSender::await_answer(IWindow& window, Duration wait) {
 
 void HttpSender::abandon() noexcept {
   client_.abandon();
-  std::fill(requests_.begin(), requests_.end(), nullptr);
-  free_slots_.resize(requests_.size());
+  std::fill(delivery_by_slot_.begin(), delivery_by_slot_.end(), nullptr);
+  free_slots_.resize(delivery_by_slot_.size());
   std::iota(free_slots_.begin(), free_slots_.end(), std::size_t{0});
 }
 
@@ -65,15 +65,15 @@ void HttpSender::start(IWindow& window, BegunEvent& delivery) {
   } catch (const std::exception& error) {
     return window.end(delivery, Outcome::retry(std::string("the transport failed: ") + error.what()));
   }
-  requests_[free_slots_.back()] = &delivery;
+  delivery_by_slot_[free_slots_.back()] = &delivery;
   free_slots_.pop_back();
 }
 
-void HttpSender::take(IWindow& window, const Ended& ended) {
-  BegunEvent& delivery = *std::exchange(requests_[ended.tag], nullptr);
+void HttpSender::end_delivery_with_response(IWindow& window, const Ended& ended) {
+  BegunEvent& delivery = *std::exchange(delivery_by_slot_[ended.tag], nullptr);
   free_slots_.push_back(ended.tag);
   Verdict verdict = judge(ended, options_, SystemClock().now());
-  name_endpoint(verdict, ended, fields_, true);
+  name_endpoint(verdict, ended, endpoint_fields_, true);
   window.end(delivery, std::move(verdict.outcome));
 }
 

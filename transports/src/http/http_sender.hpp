@@ -27,22 +27,22 @@ class HttpSender final : public ITransport, public ISender {
   }
 
   /// From now on, advance() only ends what is under way.
-  void retire() noexcept { is_retired_ = true; }
+  void retire() noexcept { starts_no_new_requests_ = true; }
   [[nodiscard]] bool is_idle() const noexcept { return client_.idle(); }
 
  private:
   void fill_slots(IWindow& window);
   void await_answer(IWindow& window, Duration wait);
   void start(IWindow& window, BegunEvent& delivery);
-  void take(IWindow& window, const Ended& ended);
+  void end_delivery_with_response(IWindow& window, const Ended& ended);
 
   HttpOptions options_;
   RequestWriter writer_;
   HttpClient client_;
-  EndpointFields fields_{writer_.address().fields()};
-  std::vector<BegunEvent*> requests_;  ///< The index is the client's tag.
+  EndpointFields endpoint_fields_{writer_.address().fields()};
+  std::vector<BegunEvent*> delivery_by_slot_;  ///< The index is the client's tag.
   std::vector<std::size_t> free_slots_;
-  bool is_retired_{false};
+  bool starts_no_new_requests_{false};
 };
 
 }  // namespace waybill::transports

@@ -22,17 +22,17 @@ bool is_header_line(std::string_view line) {
          std::none_of(line.begin(), line.end(), is_control);
 }
 
-std::string name_in_line(std::string_view line) { return std::string{line.substr(0, line.find(':'))}; }
+std::string header_name_of(std::string_view line) { return std::string{line.substr(0, line.find(':'))}; }
 
-std::string lower_name_in(std::string_view line) {
-  std::string name = name_in_line(line);
+std::string lowercase_header_name_of(std::string_view line) {
+  std::string name = header_name_of(line);
   for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   return name;
 }
 
 /// Each glob must be followed by a blank. `_` is matched as `-`, because servers that follow CGI confuse the two.
-bool is_named_by(std::string_view globs, std::string_view line) {
-  std::string name = lower_name_in(line);
+bool header_name_matches_any(std::string_view globs, std::string_view line) {
+  std::string name = lowercase_header_name_of(line);
   std::replace(name.begin(), name.end(), '_', '-');
   for (std::size_t end = 0; (end = globs.find(' ')) != std::string_view::npos; globs.remove_prefix(end + 1))
     if (glob_match(globs.substr(0, end), name)) return true;
@@ -44,7 +44,7 @@ struct ReservedHeaders {
   const char* why;
 };
 
-constexpr auto kOwnedHeaders = std::to_array<ReservedHeaders>({
+constexpr auto kTransportSetHeaders = std::to_array<ReservedHeaders>({
     {"host ", "the URL's host"},
     {"content-length content-encoding transfer-encoding trailer ", "set by the body that is sent"},
     {"content-type ", "set by the options mode and content_type"},
@@ -70,10 +70,12 @@ bool has_unknown_placeholder(std::string_view value) {
 std::string invalid_header_reason(std::string_view line, const HttpOptions& options) {
   if (!is_header_line(line)) return "write each as 'Name: value', on one line and without control characters";
   if (std::string conflict = conflict_of_header(line); !conflict.empty()) return conflict + "; leave it out";
-  const std::string name = name_in_line(line);
+  const std::string name = header_name_of(line);
   const std::string_view value = line.substr(name.size() + 1);
   if (value.find_first_not_of(" \t") == std::string_view::npos) return name + " has no value";
-  const auto same = [lower = lower_name_in(line)](const std::string& other) { return lower_name_in(other) == lower; };
+  const auto same = [lower = lowercase_header_name_of(line)](const std::string& other) {
+    return lowercase_header_name_of(other) == lower;
+  };
   if (std::any_of(options.headers.begin(), options.headers.end(), same))
     return name + " is given twice; write its values in one, with commas between them";
   if (same("Authorization") && (!options.token.empty() || !options.target.user.empty()))
@@ -91,8 +93,8 @@ OwnHeaders::OwnHeaders(const HttpOptions& options) {
     const std::string which = "further header " + std::to_string(lines_.size() + 1);
     if (!is_header_line(line)) throw ConfigError(which + " is not of the form 'Name: value'");
     // With a wrong Content-Length, the rest of a body would be read as the next request.
-    if (lower_name_in(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
-    std::vector<Part>& parts = lines_.emplace_back(1);
+    if (lowercase_header_name_of(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
+    std::vector<TextAndPlaceholder>& parts = lines_.emplace_back(1);
     while (!line.empty()) {
       const HttpPlaceholder* field = parts.back().field = placeholder_at(line);
       if (field == nullptr) parts.back().text += line.front();
@@ -107,9 +109,9 @@ OwnHeaders::OwnHeaders(const HttpOptions& options) {
 }
 
 void OwnHeaders::fill(const Event& event, std::vector<std::string>& lines) const {
-  for (const std::vector<Part>& parts : lines_) {
+  for (const std::vector<TextAndPlaceholder>& parts : lines_) {
     std::string& line = lines.emplace_back();  // libcurl leaves it out if its value stays empty
-    for (const Part& part : parts) {
+    for (const TextAndPlaceholder& part : parts) {
       line += part.text;
       if (part.field != nullptr) percent_encode(part.field->value(event), kInHeader, line);
     }
@@ -117,9 +119,9 @@ void OwnHeaders::fill(const Event& event, std::vector<std::string>& lines) const
 }
 
 bool OwnHeaders::has(std::string_view name) const {
-  return std::any_of(lines_.begin(), lines_.end(), [&](const std::vector<Part>& parts) {
+  return std::any_of(lines_.begin(), lines_.end(), [&](const std::vector<TextAndPlaceholder>& parts) {
     const std::string& line = parts.front().text;
-    return line.find(':') == name.size() && lower_name_in(line) == lower_name_in(name);
+    return line.find(':') == name.size() && lowercase_header_name_of(line) == lowercase_header_name_of(name);
   });
 }
 
@@ -131,10 +133,11 @@ bool is_fixed_attribute(std::string_view name) {
 }
 
 std::string conflict_of_header(std::string_view line) {
-  for (const ReservedHeaders& owned : kOwnedHeaders)
-    if (is_named_by(owned.globs, line)) return name_in_line(line) + " is " + owned.why;
-  const bool is_attribute = is_named_by("ce-* ", line) && is_fixed_attribute(lower_name_in(line).substr(3));
-  return is_attribute ? name_in_line(line) + " is an attribute of the event" : "";
+  for (const ReservedHeaders& owned : kTransportSetHeaders)
+    if (header_name_matches_any(owned.globs, line)) return header_name_of(line) + " is " + owned.why;
+  const bool is_attribute =
+      header_name_matches_any("ce-* ", line) && is_fixed_attribute(lowercase_header_name_of(line).substr(3));
+  return is_attribute ? header_name_of(line) + " is an attribute of the event" : "";
 }
 
 void add_checked_headers(std::string_view lines, HttpOptions& options) {
@@ -149,8 +152,8 @@ void require_confined_headers(const HttpOptions& options) {
   constexpr std::string_view kRedirecting =
       "forwarded x-forwarded-* x-real-ip x-original-* x-rewrite-url x-host x-http-method* x-method-override ";
   for (const std::string& line : options.headers)
-    if (is_named_by(kRedirecting, line))
-      throw ConfigError("header: " + name_in_line(line) +
+    if (header_name_matches_any(kRedirecting, line))
+      throw ConfigError("header: " + header_name_of(line) +
                         " can make a server take a request for another one than was allowed, so it is for routes of "
                         "the relay's own configuration only; leave it out");
 }

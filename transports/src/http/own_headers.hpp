@@ -25,11 +25,11 @@ class OwnHeaders {
   [[nodiscard]] std::size_t size() const noexcept { return lines_.size(); }
 
  private:
-  struct Part {
+  struct TextAndPlaceholder {
     std::string text;
     const HttpPlaceholder* field{nullptr};  ///< If it is set, its value follows the text.
   };
-  std::vector<std::vector<Part>> lines_;
+  std::vector<std::vector<TextAndPlaceholder>> lines_;
   bool is_fixed_{true};
 };
 

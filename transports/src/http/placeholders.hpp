@@ -19,7 +19,7 @@ struct HttpPlaceholder {
   bool EndpointFields::*in_address{nullptr};
 
   template <auto kMember>
-  static std::string_view of(const Event& event) {
+  static std::string_view event_field(const Event& event) {
     return text_of(event.*kMember);
   }
   static std::string_view text_of(const std::string& text) { return text; }
@@ -27,12 +27,12 @@ struct HttpPlaceholder {
 };
 
 inline constexpr auto kHttpPlaceholders = std::to_array<HttpPlaceholder>({
-    {"{topic}", HttpPlaceholder::of<&Event::topic>, &EndpointFields::topic},
-    {"{event_type}", HttpPlaceholder::of<&Event::event_type>, &EndpointFields::event_type},
-    {"{routing_key}", HttpPlaceholder::of<&Event::routing_key>, &EndpointFields::routing_key},
-    {"{aggregate_type}", HttpPlaceholder::of<&Event::aggregate_type>},
-    {"{aggregate_id}", HttpPlaceholder::of<&Event::aggregate_id>},
-    {"{event_no}", HttpPlaceholder::of<&Event::event_no>},
+    {"{topic}", HttpPlaceholder::event_field<&Event::topic>, &EndpointFields::topic},
+    {"{event_type}", HttpPlaceholder::event_field<&Event::event_type>, &EndpointFields::event_type},
+    {"{routing_key}", HttpPlaceholder::event_field<&Event::routing_key>, &EndpointFields::routing_key},
+    {"{aggregate_type}", HttpPlaceholder::event_field<&Event::aggregate_type>},
+    {"{aggregate_id}", HttpPlaceholder::event_field<&Event::aggregate_id>},
+    {"{event_no}", HttpPlaceholder::event_field<&Event::event_no>},
 });
 
 /// Returns the placeholder with which the text begins, or nullptr.

@@ -16,31 +16,31 @@ namespace waybill::webhook_request {
 namespace {
 
 using Reason = RefusedRequest::Reason;
-using Texts = std::map<std::string, std::string>;
+using StringMap = std::map<std::string, std::string>;
 
-constexpr std::size_t kWidthOfNumber = 64;
-constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
+constexpr std::size_t kMaxEventNumberCharacters = 64;
+constexpr std::size_t kUnlimited = std::numeric_limits<std::size_t>::max();
 
 [[noreturn]] void malformed(const std::string& what) { throw RefusedRequest(Reason::malformed, what); }
 
-std::optional<std::string> text_at(const Texts& texts, const std::string& name) {
+std::optional<std::string> find_value(const StringMap& texts, const std::string& name) {
   const auto found = texts.find(name);
   return found == texts.end() ? std::nullopt : std::optional(found->second);
 }
 
-std::string text_or(const Texts& texts, const std::string& name, const std::string& otherwise = {}) {
+std::string nonempty_value_or(const StringMap& texts, const std::string& name, const std::string& otherwise = {}) {
   const auto found = texts.find(name);
   return found == texts.end() || found->second.empty() ? otherwise : found->second;
 }
 
 std::string media_type(std::string_view content_type) { return detail::folded(detail::cut_word(content_type, ';')); }
 
-void verify(const Texts& headers, std::string_view body, const ReceiveOptions& options) {
+void verify(const StringMap& headers, std::string_view body, const ReceiveOptions& options) {
   constexpr std::size_t kMostDigits = 12;
   const transports::WebhookVerifier verifier(options.secrets);
-  const std::string id = text_or(headers, "webhook-id");
-  const std::string timestamp = text_or(headers, "webhook-timestamp");
-  const std::string signatures = text_or(headers, "webhook-signature");
+  const std::string id = nonempty_value_or(headers, "webhook-id");
+  const std::string timestamp = nonempty_value_or(headers, "webhook-timestamp");
+  const std::string signatures = nonempty_value_or(headers, "webhook-signature");
   if (id.empty() || timestamp.empty() || signatures.empty())
     throw RefusedRequest(Reason::not_signed, "the request lacks webhook-id, webhook-timestamp or webhook-signature");
   if (!verifier.verifies(signatures, id, timestamp, body))
@@ -53,22 +53,24 @@ void verify(const Texts& headers, std::string_view body, const ReceiveOptions& o
                          "webhook-timestamp is not within " + format_duration(options.tolerance) + " of the clock");
 }
 
-WebhookEvent event_of(Texts attributes, std::string content_type, std::string body) {
-  if (text_or(attributes, "specversion") != "1.0") malformed("the attribute specversion must be 1.0");
+WebhookEvent event_of(StringMap attributes, std::string content_type, std::string body) {
+  if (nonempty_value_or(attributes, "specversion") != "1.0") malformed("the attribute specversion must be 1.0");
   for (const std::string name : {"id", "source", "type"})
-    if (text_or(attributes, name).empty()) malformed("the attribute " + name + " is required and must not be empty");
-  const std::string number = text_or(attributes, "waybillno", attributes["id"]);
+    if (nonempty_value_or(attributes, name).empty())
+      malformed("the attribute " + name + " is required and must not be empty");
+  const std::string number = nonempty_value_or(attributes, "waybillno", attributes["id"]);
   attributes.erase("datacontenttype");
-  WebhookEvent event{
-      .event_no = utf8_length(number).value_or(kAll) > kWidthOfNumber ? transports::digest_of(number) : number,
-      .event_type = attributes["type"],
-      .event_source = text_or(attributes, "eventsource", attributes["source"]),
-      .aggregate_type = text_at(attributes, "aggregatetype"),
-      .aggregate_id = text_at(attributes, "aggregateid"),
-      .topic = text_at(attributes, "topic"),
-      .content_type = std::move(content_type),
-      .body = std::move(body),
-      .attributes = {}};
+  WebhookEvent event{.event_no = utf8_length(number).value_or(kUnlimited) > kMaxEventNumberCharacters
+                                     ? transports::digest_of(number)
+                                     : number,
+                     .event_type = attributes["type"],
+                     .event_source = nonempty_value_or(attributes, "eventsource", attributes["source"]),
+                     .aggregate_type = find_value(attributes, "aggregatetype"),
+                     .aggregate_id = find_value(attributes, "aggregateid"),
+                     .topic = find_value(attributes, "topic"),
+                     .content_type = std::move(content_type),
+                     .body = std::move(body),
+                     .attributes = {}};
   event.attributes = std::move(attributes);
   return event;
 }
@@ -79,38 +81,41 @@ std::string decoded_header(std::string_view header) {
   return std::move(*value);
 }
 
-WebhookEvent from_headers(const Texts& headers, std::string_view body, bool is_verified) {
-  Texts attributes;
+WebhookEvent parse_binary_mode_event(const StringMap& headers, std::string_view body, bool is_verified) {
+  StringMap attributes;
   for (const auto& [name, value] : headers)
     if (name.starts_with("ce-")) attributes[name.substr(3)] = decoded_header(value);
-  std::string type = text_or(headers, "content-type", text_or(attributes, "datacontenttype", "application/json"));
+  std::string type =
+      nonempty_value_or(headers, "content-type", nonempty_value_or(attributes, "datacontenttype", "application/json"));
   WebhookEvent event = event_of(std::move(attributes), std::move(type), std::string(body));
   if (!is_verified) return event;
   // The signature does not cover ce-id, so a request that is sent again could carry any.
-  event.event_no = decoded_header(text_or(headers, "webhook-id"));
-  if (utf8_length(event.event_no) > kWidthOfNumber)
+  event.event_no = decoded_header(nonempty_value_or(headers, "webhook-id"));
+  if (utf8_length(event.event_no) > kMaxEventNumberCharacters)
     malformed("webhook-id is too long for an event number; a batch needs its own Content-Type");
   return event;
 }
 
-std::string value_of(std::string_view json) { return json.starts_with('"') ? json_unquote(json) : std::string(json); }
+std::string unquoted_if_string(std::string_view json) {
+  return json.starts_with('"') ? json_unquote(json) : std::string(json);
+}
 
-WebhookEvent from_object(std::string_view object) {
+WebhookEvent parse_structured_event(std::string_view object) {
   if (!detail::trim(object).starts_with('{')) malformed("an event is not a JSON object");
-  Texts attributes;
+  StringMap attributes;
   std::string_view data;
   std::string_view encoded = "null";
-  for (const auto& [name, json] : json_fields(object, kAll)) {
+  for (const auto& [name, json] : json_fields(object, kUnlimited)) {
     if (name == "data")
       data = json;
     else if (name == "data_base64")
       encoded = json;
     else if (json != "null")
-      attributes[name] = value_of(json);
+      attributes[name] = unquoted_if_string(json);
   }
   const bool has_bytes = encoded != "null";
   std::string type =
-      text_or(attributes, "datacontenttype", has_bytes ? "application/octet-stream" : "application/json");
+      nonempty_value_or(attributes, "datacontenttype", has_bytes ? "application/octet-stream" : "application/json");
   if (has_bytes) {
     std::optional<std::string> bytes = encoded.starts_with('"') ? base64_decode(json_unquote(encoded)) : std::nullopt;
     if (!bytes || !(data.empty() || data == "null")) malformed("data_base64 is not base64, or has data beside it");
@@ -118,20 +123,20 @@ WebhookEvent from_object(std::string_view object) {
   }
   const std::string kind = media_type(type);
   const bool is_json = kind.ends_with("/json") || kind.ends_with("+json");
-  return event_of(std::move(attributes), std::move(type), is_json ? std::string(data) : value_of(data));
+  return event_of(std::move(attributes), std::move(type), is_json ? std::string(data) : unquoted_if_string(data));
 }
 
-std::vector<WebhookEvent> events_in(const Texts& headers, std::string_view body, bool is_verified) {
-  const std::string mode = media_type(text_or(headers, "content-type"));
-  if (!mode.starts_with("application/cloudevents")) return {from_headers(headers, body, is_verified)};
+std::vector<WebhookEvent> parse_request_events(const StringMap& headers, std::string_view body, bool is_verified) {
+  const std::string mode = media_type(nonempty_value_or(headers, "content-type"));
+  if (!mode.starts_with("application/cloudevents")) return {parse_binary_mode_event(headers, body, is_verified)};
   const bool is_batch = mode == "application/cloudevents-batch+json";
   if (!is_batch && mode != "application/cloudevents+json")
     malformed("of the formats of CloudEvents, only JSON is supported");
   if (!utf8_length(body) || json_fault(body)) malformed("the body is not JSON in UTF-8");
-  if (!is_batch) return {from_object(body)};
+  if (!is_batch) return {parse_structured_event(body)};
   if (!detail::trim(body).starts_with('[')) malformed("a batch is not a JSON array");
   std::vector<WebhookEvent> events;
-  for (const std::string_view object : split_array(body, kAll)) events.push_back(from_object(object));
+  for (const std::string_view object : split_array(body, kUnlimited)) events.push_back(parse_structured_event(object));
   return events;
 }
 
@@ -142,10 +147,10 @@ namespace waybill {
 
 std::vector<WebhookEvent> receive(const std::map<std::string, std::string>& headers, std::string_view body,
                                   const ReceiveOptions& options) {
-  webhook_request::Texts folded;
+  webhook_request::StringMap folded;
   for (const auto& [name, value] : headers) folded[detail::folded(name)] = detail::trim(value);
   if (!options.unverified) webhook_request::verify(folded, body, options);
-  return webhook_request::events_in(folded, body, !options.unverified);
+  return webhook_request::parse_request_events(folded, body, !options.unverified);
 }
 
 }  // namespace waybill

@@ -17,17 +17,17 @@ std::size_t occurrences(std::string_view text, char c) {
 }  // namespace
 
 std::string_view MemorySource::read() {
-  const std::string_view piece = left_.substr(0, piece_);
-  left_.remove_prefix(piece.size());
+  const std::string_view piece = unread_bytes_.substr(0, chunk_bytes_);
+  unread_bytes_.remove_prefix(piece.size());
   return piece;
 }
 
 bool Window::fill(std::size_t at) {
-  while (begin_ + at >= buffer_.size()) {
+  while (unconsumed_begin_ + at >= buffer_.size()) {
     const std::string_view piece = source_.read();
     if (piece.empty()) return false;
-    buffer_.erase(0, begin_).append(piece);
-    begin_ = 0;
+    buffer_.erase(0, unconsumed_begin_).append(piece);
+    unconsumed_begin_ = 0;
   }
   return true;
 }
@@ -41,11 +41,11 @@ bool Window::holds(std::string_view bytes, std::size_t at) {
 std::size_t Window::find(const char* characters, std::size_t at, std::size_t limit) {
   while (at < limit && has(at)) {
     // strcspn takes many bytes at a time, but also stops at a NUL: the buffer's last, or one of the input.
-    at += std::strcspn(buffer_.c_str() + begin_ + at, characters);
-    if (buffer_[begin_ + at] != '\0') break;
-    if (begin_ + at < buffer_.size()) ++at;
+    at += std::strcspn(buffer_.c_str() + unconsumed_begin_ + at, characters);
+    if (buffer_[unconsumed_begin_ + at] != '\0') break;
+    if (unconsumed_begin_ + at < buffer_.size()) ++at;
   }
-  return std::min({at, limit, buffer_.size() - begin_});
+  return std::min({at, limit, buffer_.size() - unconsumed_begin_});
 }
 
 std::size_t Window::skip(std::string_view characters, std::size_t at, std::size_t limit) {
@@ -55,10 +55,10 @@ std::size_t Window::skip(std::string_view characters, std::size_t at, std::size_
 
 std::string_view Window::drop(std::size_t count) {
   const std::string_view passed = text().substr(0, count);
-  begin_ += passed.size();
-  offset_ += passed.size();
-  feeds_ += occurrences(passed, '\n');
-  if (feeds_ == 0) returns_ += occurrences(passed, '\r');
+  unconsumed_begin_ += passed.size();
+  consumed_bytes_ += passed.size();
+  line_feeds_seen_ += occurrences(passed, '\n');
+  if (line_feeds_seen_ == 0) carriage_returns_seen_ += occurrences(passed, '\r');
   return passed;
 }
 

@@ -16,10 +16,10 @@ constexpr const char* kDigits = "0123456789";
 constexpr std::array kDateFormats{"%Y-%m-%d",  "%Y/%m/%d", "%Y.%m.%d",          "%Y年%m月%d日",
                                   "%d.%m.%Y",  "%d %b %Y", "%d-%b-%Y",          "%a, %d %b %Y",
                                   "%b %d, %Y", "%b %d %Y", "%a %b %d %T utc %Y"};
-constexpr std::array kClockFormats{"t%T", "t%R", " %I:%M:%S %p", " %I:%M %p", " %T", " %R", "t%H%M%S"};
+constexpr std::array kTimeOfDayFormats{"t%T", "t%R", " %I:%M:%S %p", " %I:%M %p", " %T", " %R", "t%H%M%S"};
 
 /// Moves `text` past the fields of `format`, or changes nothing if they do not fit.
-bool read_fields(const char*& text, const char* format, std::tm& fields) {
+bool consume_time_fields(const char*& text, const char* format, std::tm& fields) {
   std::tm read = fields;
   const char* end = ::strptime(text, format, &read);
   if (end == nullptr || read.tm_year + 1900 < 1000) return false;  // 30.11.26 may begin or end with its year
@@ -29,7 +29,7 @@ bool read_fields(const char*& text, const char* format, std::tm& fields) {
 }
 
 /// Returns the zone in the form of RFC 3339. Whether it is valid is left to parse_time().
-std::string offset_of(std::string zone) {
+std::string rfc3339_zone_offset(std::string zone) {
   std::erase(zone, ' ');
   if (zone.starts_with("utc") || zone.starts_with("gmt")) zone.erase(0, 3);
   if (zone.empty() || zone == "z" || zone == "+0000utc") return "Z";
@@ -41,7 +41,7 @@ std::string offset_of(std::string zone) {
 }
 
 /// From 2001 to 2286, the number of digits tells seconds, milliseconds and microseconds apart.
-std::optional<Timestamp> unix_time(std::string text) {
+std::optional<Timestamp> parse_unix_time(std::string text) {
   if (text.starts_with("/date(") && text.ends_with(")/")) text = text.substr(6, text.size() - 8);  // PowerShell 5
   // Behind the @ of date(1), fewer digits are seconds too.
   if (text.starts_with('@') && text.size() > 1) text.replace(0, 1, 11 - std::min<std::size_t>(text.size(), 11), '0');
@@ -57,19 +57,19 @@ std::optional<CalendarTime> calendar_time(std::string text) {
   for (char& c : text)
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   if (text.find('\0') != std::string::npos) return std::nullopt;
-  if (const auto time = unix_time(text)) return CalendarTime{*time, true};
+  if (const auto time = parse_unix_time(text)) return CalendarTime{*time, true};
   std::tm fields{};
   const char* left = text.c_str();
-  const auto fits = [&](const char* format) { return read_fields(left, format, fields); };
+  const auto fits = [&](const char* format) { return consume_time_fields(left, format, fields); };
   const bool is_compact = std::strspn(left, kDigits) == 8;
   if (is_compact ? !fits("%Y%m%d") : std::none_of(kDateFormats.begin(), kDateFormats.end(), fits)) return std::nullopt;
-  if (*left != '\0' && std::none_of(kClockFormats.begin(), kClockFormats.end(), fits)) return std::nullopt;
+  if (*left != '\0' && std::none_of(kTimeOfDayFormats.begin(), kTimeOfDayFormats.end(), fits)) return std::nullopt;
   std::string fraction;
   if (*left == '.' || *left == ',') fraction = "." + std::string(left + 1, std::strspn(left + 1, kDigits));
   std::array<char, 32> whole{};
   std::strftime(whole.data(), whole.size(), "%Y-%m-%dT%H:%M:%S", &fields);
   const std::string zone = left + fraction.size();
-  const std::optional<Timestamp> time = parse_time(whole.data() + fraction + offset_of(zone));
+  const std::optional<Timestamp> time = parse_time(whole.data() + fraction + rfc3339_zone_offset(zone));
   if (!time) return std::nullopt;
   return CalendarTime{*time, !zone.empty() || text.find("utc") != std::string::npos};
 }

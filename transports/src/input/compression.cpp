@@ -11,7 +11,7 @@
 namespace waybill::input {
 namespace {
 
-struct TooMuchInflated : FormError {
+struct InflateLimitExceeded : FormError {
   using FormError::FormError;
 };
 
@@ -43,7 +43,7 @@ class InflatingSource final : public ISource {
     }
     const std::size_t size = output_buffer_.size() - stream_.avail_out;
     if (size > allowed_output_bytes_)
-      throw TooMuchInflated("the gzip data has a line far longer than any event; remove that line");
+      throw InflateLimitExceeded("the gzip data has a line far longer than any event; remove that line");
     allowed_output_bytes_ -= size;
     return {output_buffer_.data(), size};
   }
@@ -68,7 +68,7 @@ std::optional<std::string> inflated(std::string_view packed, Wrapper wrapper, st
   std::string plain;
   try {
     for (std::string_view piece = source.read(); !piece.empty(); piece = source.read()) plain += piece;
-  } catch (const TooMuchInflated&) {
+  } catch (const InflateLimitExceeded&) {
     return std::nullopt;
   }
   return plain;

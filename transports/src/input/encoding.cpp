@@ -22,10 +22,10 @@ using namespace std::string_view_literals;
 
 struct FileSignature {
   std::string_view bytes;
-  const char* meaning;
+  const char* description;
 };
 
-constexpr auto kEncodingMarks = std::to_array<FileSignature>({
+constexpr auto kByteOrderMarks = std::to_array<FileSignature>({
     {kByteOrderMark, "UTF-8"},
     {"\xFF\xFE\0\0"sv, "UTF-32LE"},
     {"\0\0\xFE\xFF"sv, "UTF-32BE"},
@@ -33,7 +33,7 @@ constexpr auto kEncodingMarks = std::to_array<FileSignature>({
     {"\xFE\xFF", "UTF-16BE"},
 });
 
-constexpr auto kOtherFiles = std::to_array<FileSignature>({
+constexpr auto kNonTextFileSignatures = std::to_array<FileSignature>({
     {"PK\x03\x04", "a zip archive or a workbook (xlsx, ods); unpack it with unzip -p, or save the sheet as CSV UTF-8"},
     {"\xD0\xCF\x11\xE0", "an Excel workbook (xls); save the sheet as CSV UTF-8"},
     {"\xFD\x37zXZ", "compressed with xz; unpack it with xz -dc"},
@@ -51,8 +51,8 @@ constexpr auto kOtherFiles = std::to_array<FileSignature>({
 
 /// Returns the encoding that the first bytes reveal, or nullptr if they reveal none.
 const char* detected_encoding(Window& bytes) {
-  for (const FileSignature& mark : kEncodingMarks)
-    if (bytes.holds(mark.bytes)) return mark.meaning;
+  for (const FileSignature& mark : kByteOrderMarks)
+    if (bytes.holds(mark.bytes)) return mark.description;
   if (!bytes.has(7)) return nullptr;
   // JSON and column names begin with ASCII, so the zeros are as good as a mark (RFC 4627, 3).
   std::string zeros;
@@ -68,7 +68,7 @@ struct CloseConverter {
 };
 using Converter = std::unique_ptr<std::remove_pointer_t<iconv_t>, CloseConverter>;
 
-Converter converter_from(const std::string& name) {
+Converter open_converter_to_utf8(const std::string& name) {
   // Refuse an empty name, which would mean the locale's encoding, and a slash, which adds flags such as //IGNORE.
   const auto is_plain = [](char c) { return c >= '-' && c <= 'z' && c != '/'; };
   if (folded(name).empty() || !std::all_of(name.begin(), name.end(), is_plain)) return nullptr;
@@ -79,45 +79,46 @@ Converter converter_from(const std::string& name) {
 class Utf8ConvertingSource final : public ISource {
  public:
   Utf8ConvertingSource(Window& bytes, std::string name)
-      : bytes_(bytes), name_(std::move(name)), converter_(converter_from(name_)) {
+      : encoded_input_(bytes), encoding_name_(std::move(name)), converter_(open_converter_to_utf8(encoding_name_)) {
     if (!converter_) throw FormError("its encoding is none that iconv -l lists; save the file as UTF-8");
   }
 
   std::string_view read() override {
-    char* out = text_.data();
-    std::size_t room = text_.size();
+    char* out = output_buffer_.data();
+    std::size_t room = output_buffer_.size();
     std::size_t left = 0;  // of a character that is not whole yet
-    while (room == text_.size() && bytes_.has(left)) {
-      char* in = const_cast<char*>(bytes_.text().data());  // iconv does not write there
-      left = bytes_.text().size();
+    while (room == output_buffer_.size() && encoded_input_.has(left)) {
+      char* in = const_cast<char*>(encoded_input_.text().data());  // iconv does not write there
+      left = encoded_input_.text().size();
       const bool is_wrong = iconv(converter_.get(), &in, &left, &out, &room) == SIZE_MAX && errno == EILSEQ;
-      bytes_.drop(bytes_.text().size() - left);
+      encoded_input_.drop(encoded_input_.text().size() - left);
       if (is_wrong)
-        throw FormError("byte " + std::to_string(bytes_.offset() + 1) + " is not " + name_ +
+        throw FormError("byte " + std::to_string(encoded_input_.offset() + 1) + " is not " + encoding_name_ +
                         "; save the file as UTF-8");
     }
-    if (room == text_.size()) {
-      if (left > 0) throw FormError("the " + name_ + " text ends inside a character; copy or save the file again");
+    if (room == output_buffer_.size()) {
+      if (left > 0)
+        throw FormError("the " + encoding_name_ + " text ends inside a character; copy or save the file again");
       iconv(converter_.get(), nullptr, nullptr, &out, &room);  // some hold a letter back for its accent
     }
-    return {text_.data(), text_.size() - room};
+    return {output_buffer_.data(), output_buffer_.size() - room};
   }
 
  private:
-  Window& bytes_;
-  std::string name_;
+  Window& encoded_input_;
+  std::string encoding_name_;
   Converter converter_;
-  std::array<char, kPieceBytes> text_{};
+  std::array<char, kPieceBytes> output_buffer_{};
 };
 
 }  // namespace
 
-bool is_encoding(const std::string& name) { return converter_from(name) != nullptr; }
+bool is_encoding(const std::string& name) { return open_converter_to_utf8(name) != nullptr; }
 
 std::unique_ptr<ISource> decoding(Window& bytes, const std::string& named) {
   if (named.empty() && bytes.holds("{\"")) return nullptr;  // nearly always
-  for (const FileSignature& file : kOtherFiles)
-    if (bytes.holds(file.bytes)) throw FormError(std::string{"the input is "} + file.meaning);
+  for (const FileSignature& file : kNonTextFileSignatures)
+    if (bytes.holds(file.bytes)) throw FormError(std::string{"the input is "} + file.description);
   if (bytes.holds("\0ustar"sv, 256)) throw FormError("the input is a tar archive; unpack it with tar -xOf");
   const char* shown = detected_encoding(bytes);
   std::string name = shown != nullptr ? shown : named;

@@ -14,11 +14,11 @@
 namespace waybill::input {
 namespace {
 
-constexpr std::size_t kKeysLookedAt = 1000;  // far more than an event has
-constexpr std::size_t kMostWarnings = 32;
+constexpr std::size_t kMaxKeysExamined = 1000;  // far more than an event has
+constexpr std::size_t kMaxDistinctWarnings = 32;
 
 /// Whether the first character from `at` that is no blank is one of these.
-bool continues_with(std::string_view text, std::size_t at, std::string_view characters) {
+bool next_nonblank_is_one_of(std::string_view text, std::size_t at, std::string_view characters) {
   at = text.find_first_not_of(" \t\r\n", at);
   return at != std::string_view::npos && characters.find(text[at]) != std::string_view::npos;
 }
@@ -35,12 +35,12 @@ void refuse_wrapper_object(const JsonFields& fields) {
   for (const auto& [key, value] : fields)
     if (const EventColumn* column = column_named(key); column != nullptr && column->required) return;
   for (const auto& [key, value] : fields)
-    if (value.starts_with('[') && continues_with(value, 1, "{"))
+    if (value.starts_with('[') && next_nonblank_is_one_of(value, 1, "{"))
       throw InvalidEvent("", "no event, but an object with an array under the key " + shown_name(key) +
                                  "; take the array out, as with jq .KEY");
 }
 
-std::string respelled_object(const JsonFields& fields, Warnings& warnings) {
+std::string normalized_event_object(const JsonFields& fields, Warnings& warnings) {
   std::string object = "{}";
   for (const auto& [key, value] : fields) {
     const EventColumn* column = column_named(key);
@@ -74,8 +74,8 @@ std::string scrape_value(std::string_view text, std::string_view key) {
 void scrape_aggregate(std::string_view text, NewEvent& event) {
   // Where it is JSON, the keys of the payload can be kept from passing for those of the event.
   std::string outer = "{}";
-  for (const auto& [key, value] : json_fields(text, kKeysLookedAt))
-    if (!continues_with(value, 0, "{[")) add_member(outer, folded(key), value);
+  for (const auto& [key, value] : json_fields(text, kMaxKeysExamined))
+    if (!next_nonblank_is_one_of(value, 0, "{[")) add_member(outer, folded(key), value);
   if (outer.size() > 2) text = outer;
   const auto either = [&](std::string_view key) {
     std::string value = scrape_value(text, key);
@@ -99,26 +99,26 @@ bool starts_or_ends_with_space(std::string_view text) {
 }  // namespace
 
 EventReader::EventReader(ISource& source, ReadOptions options)
-    : options_(std::move(options)), bytes_(source), cloudevents_(options_.format == Format::cloudevents) {
+    : options_(std::move(options)), raw_input_(source), last_was_cloudevent_(options_.format == Format::cloudevents) {
   if (!options_.live) {
-    if (text_->holds(kGzipMark)) read_through(inflating(*text_, Wrapper::gzip, allowance_));
-    if (auto decoded = decoding(*text_, options_.encoding)) read_through(std::move(decoded));
-    framing_ = table_framing(*text_, options_);
-    is_lines_ = stages_.empty() && !framing_ && !opens_array(*text_);
+    if (decoded_input_->holds(kGzipMark)) read_through(inflating(*decoded_input_, Wrapper::gzip, inflate_bytes_left_));
+    if (auto decoded = decoding(*decoded_input_, options_.encoding)) read_through(std::move(decoded));
+    framing_ = table_framing(*decoded_input_, options_);
+    is_plain_json_lines_ = stages_.empty() && !framing_ && !opens_array(*decoded_input_);
   }
-  if (!framing_) framing_ = json_framing(*text_, options_);
+  if (!framing_) framing_ = json_framing(*decoded_input_, options_);
 }
 
 void EventReader::read_through(std::unique_ptr<ISource> stage) {
   auto window = std::make_unique<Window>(*stage);
-  text_ = window.get();
+  decoded_input_ = window.get();
   stages_.push_back(std::move(stage));
   stages_.push_back(std::move(window));
 }
 
 std::optional<Record> EventReader::next_record() {
   std::optional<Record> record = framing_->next();
-  if (record && !record->text.empty()) allowance_ = most_inflated_;
+  if (record && !record->text.empty()) inflate_bytes_left_ = max_inflated_per_record_;
   return record;
 }
 
@@ -134,20 +134,21 @@ void EventReader::check() {
 void EventReader::parse(Record& record, Item& item) {
   if (!record.fault.empty()) throw InvalidEvent("", record.fault);
   try {
-    if (record.json && !cloudevents_ && options_.keeps_proof && !options_.decode_payload)
+    if (record.json && !last_was_cloudevent_ && options_.keeps_proof && !options_.decode_payload)
       item.checked.emplace(*record.json);
-    else if (record.json && !cloudevents_)
+    else if (record.json && !last_was_cloudevent_)
       item.event = waybill::detail::CheckedEvent(*record.json).release();
     else
-      item.event = cloudevents_ ? parse_cloudevent(record.text) : parse_event(record.text);
+      item.event = last_was_cloudevent_ ? parse_cloudevent(record.text) : parse_event(record.text);
   } catch (const InvalidEvent&) {
     check_encoding(record);
     if (options_.format == Format::cloudevents) throw;
-    const JsonFields fields = json_fields(record.text, kKeysLookedAt);
+    const JsonFields fields = json_fields(record.text, kMaxKeysExamined);
     if (fields.empty()) throw;
-    cloudevents_ = options_.format == Format::any && is_cloudevent(fields);
-    if (!cloudevents_) refuse_wrapper_object(fields);
-    item.event = cloudevents_ ? parse_cloudevent(record.text) : parse_event(respelled_object(fields, record.warnings));
+    last_was_cloudevent_ = options_.format == Format::any && is_cloudevent(fields);
+    if (!last_was_cloudevent_) refuse_wrapper_object(fields);
+    item.event = last_was_cloudevent_ ? parse_cloudevent(record.text)
+                                      : parse_event(normalized_event_object(fields, record.warnings));
   }
 }
 
@@ -158,7 +159,7 @@ void EventReader::inspect(Item& item, Warnings& warnings) const {
       warnings.push_back(std::string{field.column} +
                          " begins or ends with a blank, which is kept and makes it another one");
   const std::string& payload = event.event_payload;
-  if (!payload.starts_with('"') || !(options_.decode_payload || continues_with(payload, 1, "{["))) return;
+  if (!payload.starts_with('"') || !(options_.decode_payload || next_nonblank_is_one_of(payload, 1, "{["))) return;
   std::string inner = json_unquote(std::string_view{payload}.substr(0, payload.rfind('"') + 1));
   if (json_fault(inner)) return;
   if (options_.decode_payload)
@@ -177,14 +178,15 @@ std::optional<Item> EventReader::next() {
   item->bytes = record->text.size();
   try {
     parse(*record, *item);
-    item->is_cloudevent = cloudevents_;
+    item->is_cloudevent = last_was_cloudevent_;
     inspect(*item, record->warnings);
   } catch (const InvalidEvent& error) {
     item->refusal = error.what();
     scrape_aggregate(record->text, item->event);
   }
   for (std::string& warning : record->warnings)
-    if (warned_.size() < kMostWarnings && warned_.insert(warning).second) item->warnings.push_back(std::move(warning));
+    if (reported_warnings_.size() < kMaxDistinctWarnings && reported_warnings_.insert(warning).second)
+      item->warnings.push_back(std::move(warning));
   return item;
 }
 

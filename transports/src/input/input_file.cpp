@@ -17,8 +17,8 @@ namespace waybill::input {
 namespace {
 
 // A pipe that ends within this size and time is taken for `cat FILE |`, and is treated like a file.
-constexpr std::size_t kHeadBytes = 1U << 20;
-constexpr std::chrono::milliseconds kHeadTime{100};
+constexpr std::size_t kMaxBufferedPipeBytes = 1U << 20;
+constexpr std::chrono::milliseconds kMaxPipeBufferingTime{100};
 
 [[noreturn]] void throw_errno(const std::string& what) {
   throw std::system_error(errno, std::generic_category(), what);
@@ -30,7 +30,7 @@ bool is_readable_before(int fd, std::chrono::steady_clock::time_point deadline) 
   return ::poll(&wanted, 1, left > 0 ? static_cast<int>(left) : 0) > 0;
 }
 
-bool begins_lines(std::string_view head, const ReadOptions& options) {
+bool starts_as_json_lines(std::string_view head, const ReadOptions& options) {
   try {
     MemorySource source{head};
     return EventReader{source, options}.is_lines();
@@ -48,37 +48,37 @@ InputFile::InputFile(const std::string& path) : fd_(STDIN_FILENO) {
     fd_ = ::fileno(file_.get());
   }
   struct stat status {};
-  if (::fstat(fd_, &status) == 0 && S_ISREG(status.st_mode)) start_ = ::lseek(fd_, 0, SEEK_CUR);
+  if (::fstat(fd_, &status) == 0 && S_ISREG(status.st_mode)) rewind_offset_ = ::lseek(fd_, 0, SEEK_CUR);
 }
 
 std::string_view InputFile::read_descriptor() {
-  while (!ended_) {
-    const ssize_t count = ::read(fd_, piece_.data(), piece_.size());
-    if (count > 0) return {piece_.data(), static_cast<std::size_t>(count)};
+  while (!is_at_eof_) {
+    const ssize_t count = ::read(fd_, read_buffer_.data(), read_buffer_.size());
+    if (count > 0) return {read_buffer_.data(), static_cast<std::size_t>(count)};
     if (count < 0 && errno != EINTR) throw_errno("reading the input");
-    ended_ = count == 0;
+    is_at_eof_ = count == 0;
   }
   return {};
 }
 
 std::string_view InputFile::read() {
-  const std::string_view piece = std::string_view{head_}.substr(head_read_, kPieceBytes);
-  head_read_ += piece.size();
+  const std::string_view piece = std::string_view{buffered_start_}.substr(buffered_start_read_bytes_, kPieceBytes);
+  buffered_start_read_bytes_ += piece.size();
   return piece.empty() ? read_descriptor() : piece;
 }
 
-/// Reads the first line of a pipe into `head_`, and whatever follows it without delay.
+/// Reads the first line of a pipe into `buffered_start_`, and whatever follows it without delay.
 void InputFile::read_head() {
-  const auto has_room = [this] { return !ended_ && head_.size() < kHeadBytes; };
+  const auto has_room = [this] { return !is_at_eof_ && buffered_start_.size() < kMaxBufferedPipeBytes; };
   for (bool has_text = false, has_line = false; !has_line && has_room();) {
     const std::string_view piece = read_descriptor();
     const std::size_t text = has_text ? 0 : piece.find_first_not_of(" \t\r\n");
     has_text = text != std::string_view::npos;
     has_line = piece.find_first_of("\r\n", text) != std::string_view::npos;
-    head_ += piece;
+    buffered_start_ += piece;
   }
-  const auto deadline = std::chrono::steady_clock::now() + kHeadTime;
-  while (has_room() && is_readable_before(fd_, deadline)) head_ += read_descriptor();
+  const auto deadline = std::chrono::steady_clock::now() + kMaxPipeBufferingTime;
+  while (has_room() && is_readable_before(fd_, deadline)) buffered_start_ += read_descriptor();
 }
 
 /// Copies the whole pipe to a temporary file, and continues with that file.
@@ -92,24 +92,24 @@ void InputFile::spool() {
   if (std::fflush(copy.get()) != 0) throw_errno(failure);
   file_ = std::move(copy);
   fd_ = ::fileno(file_.get());
-  start_ = 0;
-  head_.clear();
+  rewind_offset_ = 0;
+  buffered_start_.clear();
   rewind();
 }
 
 void InputFile::rewind() {
-  head_read_ = 0;
-  if (start_ < 0) return;
-  if (::lseek(fd_, start_, SEEK_SET) < 0) throw_errno("reading the input");
-  ended_ = false;
+  buffered_start_read_bytes_ = 0;
+  if (rewind_offset_ < 0) return;
+  if (::lseek(fd_, rewind_offset_, SEEK_SET) < 0) throw_errno("reading the input");
+  is_at_eof_ = false;
 }
 
 std::unique_ptr<EventReader> InputFile::events(ReadOptions options) {
   ISource& source = *this;
-  if (start_ < 0) {
+  if (rewind_offset_ < 0) {
     read_head();
-    options.live = !ended_ && begins_lines(head_, options);
-    if (!ended_ && !options.live) spool();
+    options.live = !is_at_eof_ && starts_as_json_lines(buffered_start_, options);
+    if (!is_at_eof_ && !options.live) spool();
   }
   if (!options.live) {
     EventReader{source, options}.check();

@@ -13,7 +13,7 @@ namespace {
 
 constexpr char kRecordSeparator = '\x1E';
 constexpr char kDosEndOfFile = '\x1A';  // `copy a+b` leaves one
-constexpr const char* kRecordEnds = "\n\r\x1E";
+constexpr const char* kRecordTerminators = "\n\r\x1E";
 constexpr std::string_view kJsonBlanks = " \t\r\n";
 
 class JsonFraming final : public IFraming {
@@ -22,25 +22,25 @@ class JsonFraming final : public IFraming {
       : text_(text), options_(options), max_record_bytes_(options.max_record + 1) {}
 
   std::optional<Record> next() override {
-    while (pass_separators()) {
+    while (skip_separators()) {
       const char first = text_.peek(0);
-      if (open_array_ && first == ']') {
-        open_array_.reset();
+      if (current_array_place_ && first == ']') {
+        current_array_place_.reset();
         text_.drop(1);
-      } else if (open_array_) {
-        return element({text_.line(), ++open_array_->element});
-      } else if (first == '[' && is_array()) {
-        open_array_ = Place{text_.line()};
+      } else if (current_array_place_) {
+        return element({text_.line(), ++current_array_place_->element});
+      } else if (first == '[' && bracket_opens_array()) {
+        current_array_place_ = Place{text_.line()};
         ++top_level_items_;
         text_.drop(1);
       } else if (text_.holds(kCodeFence)) {
         text_.drop(text_.find("{[\n\r", 0, max_record_bytes_));
       } else {
         ++top_level_items_;
-        return first == '{' ? object() : stray_line();
+        return first == '{' ? read_object_record() : read_non_json_line();
       }
     }
-    if (open_array_) no_end(open_array_->line);
+    if (current_array_place_) throw_unterminated_array(current_array_place_->line);
     // Among lines of JSON such a line is one bad line; anywhere else it may be a piece of an event.
     if (first_non_json_line_ > 0 && !has_one_line_object_ && top_level_items_ > 1)
       throw FormError(first_non_json_line_, non_json_line_error_);
@@ -51,20 +51,20 @@ class JsonFraming final : public IFraming {
   /// How far an object reaches.
   struct ObjectExtent {
     std::size_t end{0};
-    std::size_t first_break{0};  ///< 0: it is on one line
+    std::size_t first_line_break{0};  ///< 0: it is on one line
     bool closed{false};
   };
 
-  [[noreturn]] static void no_end(std::uint64_t line) {
+  [[noreturn]] static void throw_unterminated_array(std::uint64_t line) {
     throw FormError(line, "the JSON array has no end; the file is cut short, or a bracket or quote is missing");
   }
 
-  [[nodiscard]] std::string too_long() const {
+  [[nodiscard]] std::string too_long_reason() const {
     return "longer than " + std::to_string(options_.max_record) + " bytes, which is more than the payload limit allows";
   }
 
   /// Skips white space and separators. Returns false at the end of the input.
-  bool pass_separators() {
+  bool skip_separators() {
     while (text_.has(0)) {
       const char c = text_.peek(0);
       const bool separates = is_json_blank(c) || c == ',' || c == kRecordSeparator || c == kDosEndOfFile;
@@ -74,7 +74,7 @@ class JsonFraming final : public IFraming {
     return false;
   }
 
-  bool is_array() {
+  bool bracket_opens_array() {
     if (options_.live) return false;
     if (!has_one_line_object_) return options_.is_json || opens_array(text_);
     return text_.peek(text_.skip(kJsonBlanks, 1, max_record_bytes_)) == '{';
@@ -91,8 +91,9 @@ class JsonFraming final : public IFraming {
 
   /// Returns whether an object may continue after a line break. `last` is the last non-blank character before it.
   [[nodiscard]] bool may_continue_on_next_line(char last, const ObjectExtent& extent) {
-    if (text_.offset() < end_searched_until_) return false;  // or each of many torn lines would search all the others
-    if (!options_.live || extent.first_break > 0) return true;
+    if (text_.offset() < failed_end_search_offset_)
+      return false;  // or each of many torn lines would search all the others
+    if (!options_.live || extent.first_line_break > 0) return true;
     if (text_.peek(extent.end) == '\r' && text_.peek(extent.end + 1) != '\n') return true;
     return last == '{' || last == '[' || last == ',';  // a torn line is reported without waiting for the next
   }
@@ -109,13 +110,13 @@ class JsonFraming final : public IFraming {
         if (text_.peek(at) != '"') break;
       } else if (c == '{' || c == '[') {
         const bool is_value = last == ':' || last == '[' || (last == ',' && open.back() == '[');
-        if (!is_value && extent.first_break > 0) break;  // the next event has begun
+        if (!is_value && extent.first_line_break > 0) break;  // the next event has begun
         open += c;
       } else if (c == '}' || c == ']') {
         open.pop_back();
       } else if (c == '\n' || c == '\r' || c == kRecordSeparator) {
         if (c == kRecordSeparator || !may_continue_on_next_line(last, extent)) break;
-        if (extent.first_break == 0) extent.first_break = at;
+        if (extent.first_line_break == 0) extent.first_line_break = at;
       }
       if (!is_json_blank(c)) last = c;
     }
@@ -124,7 +125,7 @@ class JsonFraming final : public IFraming {
   }
 
   /// Returns whether a record may end here. Any other text after an object means that a bracket closed it too early.
-  bool is_boundary(std::size_t at) {
+  bool may_record_end_at(std::size_t at) {
     constexpr std::string_view kBoundaries = "\n\r{[\x1E\x1A";
     at = text_.skip(" \t,", at, max_record_bytes_);
     return !text_.has(at) || kBoundaries.find(text_.peek(at)) != std::string_view::npos ||
@@ -133,48 +134,48 @@ class JsonFraming final : public IFraming {
 
   /// Returns the line if it is one object. simdjson tells that in less time than measure_object().
   std::optional<waybill::detail::CheckedJson> line_as_single_object() {
-    if (text_.offset() < invalid_lines_until_) return std::nullopt;
+    if (text_.offset() < skip_fast_path_until_offset_) return std::nullopt;
     const std::size_t most = std::min(max_record_bytes_, kPieceBytes);
-    const std::size_t end = text_.find(kRecordEnds, 0, most);
+    const std::size_t end = text_.find(kRecordTerminators, 0, most);
     if (end < most && text_.peek(end - 1) == '}')
       if (const auto json = waybill::detail::CheckedJson::of(text_.text().substr(0, end))) return json;
-    invalid_lines_until_ = text_.offset() + end;
+    skip_fast_path_until_offset_ = text_.offset() + end;
     return std::nullopt;
   }
 
-  Record object() {
+  Record read_object_record() {
     const Place place{text_.line()};
     if (const auto json = line_as_single_object()) {
       has_one_line_object_ = true;
       return {.place = place, .text = text_.drop(json->text().size()), .json = json};
     }
     const ObjectExtent extent = measure_object();
-    if (extent.closed && is_boundary(extent.end)) {
-      has_one_line_object_ = has_one_line_object_ || extent.first_break == 0;
+    if (extent.closed && may_record_end_at(extent.end)) {
+      has_one_line_object_ = has_one_line_object_ || extent.first_line_break == 0;
       return {place, text_.drop(extent.end), true};
     }
-    if (!options_.live && !has_one_line_object_ && extent.first_break > 0 &&
-        text_.peek(text_.skip(kJsonBlanks, extent.first_break, max_record_bytes_)) == '"') {
-      const std::size_t end = text_.find(kRecordEnds, extent.end, max_record_bytes_);
+    if (!options_.live && !has_one_line_object_ && extent.first_line_break > 0 &&
+        text_.peek(text_.skip(kJsonBlanks, extent.first_line_break, max_record_bytes_)) == '"') {
+      const std::size_t end = text_.find(kRecordTerminators, extent.end, max_record_bytes_);
       const auto fault = end == max_record_bytes_ ? std::nullopt : json_fault(text_.text().substr(0, end));
-      throw FormError(place.line, "the object that begins here is " + fault.value_or(too_long()));
+      throw FormError(place.line, "the object that begins here is " + fault.value_or(too_long_reason()));
     }
-    end_searched_until_ = std::max(end_searched_until_, text_.offset() + extent.end);
+    failed_end_search_offset_ = std::max(failed_end_search_offset_, text_.offset() + extent.end);
     has_one_line_object_ = true;
-    return rest_of_line();
+    return read_rest_of_line();
   }
 
-  Record rest_of_line() {
+  Record read_rest_of_line() {
     Record record{{text_.line()}};
-    record.text = text_.drop(text_.find(kRecordEnds, 0, max_record_bytes_));
+    record.text = text_.drop(text_.find(kRecordTerminators, 0, max_record_bytes_));
     if (!options_.live) require_same_encoding(record.text, record.place.line);
     if (record.text.size() < max_record_bytes_) return record;
-    while (const std::size_t more = text_.find(kRecordEnds, 0, kPieceBytes)) text_.drop(more);
-    return {record.place, {}, false, too_long()};
+    while (const std::size_t more = text_.find(kRecordTerminators, 0, kPieceBytes)) text_.drop(more);
+    return {record.place, {}, false, too_long_reason()};
   }
 
-  Record stray_line() {
-    Record record = rest_of_line();
+  Record read_non_json_line() {
+    Record record = read_rest_of_line();
     if (options_.live || first_non_json_line_ > 0) return record;
     first_non_json_line_ = record.place.line;
     non_json_line_error_ = record.fault.empty() ? json_fault(record.text).value_or("not a JSON object") : record.fault;
@@ -189,7 +190,7 @@ class JsonFraming final : public IFraming {
     std::size_t at = 0;
     for (bool in_string = false, closed = false; !closed; ++at) {
       if (in_string) at = std::max(at, text_.find("\"\\", at, max_record_bytes_));
-      if (!text_.has(at)) no_end(place.line);
+      if (!text_.has(at)) throw_unterminated_array(place.line);
       if (at >= max_record_bytes_) at -= text_.drop(at).size();
       const char c = text_.peek(at);
       if (c == '"') {
@@ -211,17 +212,18 @@ class JsonFraming final : public IFraming {
     }
     const std::string_view text = text_.drop(at);
     return text_.offset() - begin < max_record_bytes_ ? Record{place, text, true}
-                                                      : Record{place, {}, false, too_long()};
+                                                      : Record{place, {}, false, too_long_reason()};
   }
 
   Window& text_;
   const ReadOptions& options_;
-  std::size_t max_record_bytes_;          ///< A record of this many bytes is too long.
-  std::optional<Place> open_array_;       ///< The array that is open, with the index of its last element.
-  std::uint64_t top_level_items_{0};      ///< The objects, arrays and other lines seen so far.
-  bool has_one_line_object_{false};       ///< An object outside an array has fitted on one line.
-  std::uint64_t end_searched_until_{0};   ///< Up to this offset, the end of an object was sought in vain.
-  std::uint64_t invalid_lines_until_{0};  ///< Up to this offset, line_as_single_object() has found no valid line.
+  std::size_t max_record_bytes_;               ///< A record of this many bytes is too long.
+  std::optional<Place> current_array_place_;   ///< The array that is open, with the index of its last element.
+  std::uint64_t top_level_items_{0};           ///< The objects, arrays and other lines seen so far.
+  bool has_one_line_object_{false};            ///< An object outside an array has fitted on one line.
+  std::uint64_t failed_end_search_offset_{0};  ///< Up to this offset, the end of an object was sought in vain.
+  std::uint64_t skip_fast_path_until_offset_{
+      0};                                 ///< Up to this offset, line_as_single_object() has found no valid line.
   std::uint64_t first_non_json_line_{0};  ///< The first line that is neither an object nor an array.
   std::string non_json_line_error_;
 };

@@ -11,7 +11,7 @@
 namespace waybill::input {
 
 ReadAhead::ReadAhead(EventReader& reader, std::size_t bytes, std::function<void(Item&)> prepare)
-    : reader_(reader), bytes_(bytes), prepare_(std::move(prepare)) {}
+    : reader_(reader), bytes_per_part_(bytes), prepare_item_(std::move(prepare)) {}
 
 ReadAhead::~ReadAhead() {
   if (!thread_.joinable()) return;
@@ -25,16 +25,16 @@ ReadAhead::~ReadAhead() {
 
 void ReadAhead::read_part() noexcept {
   try {
-    for (std::size_t bytes = 0; bytes <= bytes_;) {
+    for (std::size_t bytes = 0; bytes <= bytes_per_part_;) {
       std::optional<Item> item = reader_.next();
-      ahead_.is_last = !item;
+      next_part_.is_last = !item;
       if (!item) return;
-      prepare_(*item);
+      prepare_item_(*item);
       bytes += sizeof(Item) + item->bytes;
-      ahead_.items.push_back(std::move(*item));
+      next_part_.items.push_back(std::move(*item));
     }
   } catch (...) {
-    ahead_.error = std::current_exception();
+    next_part_.error = std::current_exception();
   }
 }
 
@@ -53,29 +53,29 @@ void ReadAhead::read_parts_on_request() noexcept {
 }
 
 void ReadAhead::take_part() {
-  current_.items.clear();
+  current_part_.items.clear();
   if (!thread_.joinable()) read_part();
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [this] { return !is_reading_; });
-  std::swap(current_, ahead_);
-  taken_ = 0;
-  if (bytes_ == 0 || current_.is_last || current_.error) return;
+  std::swap(current_part_, next_part_);
+  next_item_index_ = 0;
+  if (bytes_per_part_ == 0 || current_part_.is_last || current_part_.error) return;
   try {
     if (!thread_.joinable()) thread_ = detail::start_thread([this] { read_parts_on_request(); });
     is_reading_ = true;
     changed_.notify_one();
   } catch (const std::system_error&) {
-    bytes_ = 0;  // The process may have no more threads, so the caller reads the rest.
+    bytes_per_part_ = 0;  // The process may have no more threads, so the caller reads the rest.
   }
 }
 
 Item* ReadAhead::next() {
-  while (taken_ == current_.items.size()) {
-    if (current_.error) std::rethrow_exception(current_.error);
-    if (current_.is_last) return nullptr;
+  while (next_item_index_ == current_part_.items.size()) {
+    if (current_part_.error) std::rethrow_exception(current_part_.error);
+    if (current_part_.is_last) return nullptr;
     take_part();
   }
-  return &current_.items[taken_++];
+  return &current_part_.items[next_item_index_++];
 }
 
 }  // namespace waybill::input

@@ -21,7 +21,7 @@ std::size_t leading_digits(std::string_view text) {
 }
 
 /// Removes a fraction of zeros. A number with a fraction has been a double, which keeps 15 digits.
-std::optional<std::string> whole_number(std::string_view text) {
+std::optional<std::string> without_zero_fraction(std::string_view text) {
   const std::size_t sign = text.starts_with('-') ? 1 : 0;
   const std::size_t digits = leading_digits(text.substr(sign));
   const std::string_view fraction = text.substr(sign + digits);
@@ -33,7 +33,7 @@ std::optional<std::string> whole_number(std::string_view text) {
 }
 
 /// Reads a number such as `5E+00`, which a spreadsheet makes of a count.
-std::optional<std::string> scientific_count(std::string_view text) {
+std::optional<std::string> integer_from_scientific(std::string_view text) {
   double value = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), value, std::chars_format::scientific);
   if (error != std::errc{} || end != text.end() || value != std::trunc(value) || std::abs(value) > 1e15)
@@ -48,7 +48,7 @@ bool is_regional_date(std::string_view text) {
 }
 
 /// Recognises `46356` or `46356.73`, which are a spreadsheet's days since 1900 or 1904.
-bool is_count_of_days(std::string_view text) {
+bool is_spreadsheet_serial_date(std::string_view text) {
   return leading_digits(text) == 5 && text.find_first_not_of("0123456789.,") == std::string_view::npos;
 }
 
@@ -108,11 +108,11 @@ void add_member(std::string& object, std::string_view key, std::string_view json
 std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& warnings) {
   using Kind = EventColumn::Kind;
   std::string given{json};
-  if (kind == Kind::id) return whole_number(json).value_or(given);
+  if (kind == Kind::id) return without_zero_fraction(json).value_or(given);
   if (kind != Kind::number && kind != Kind::time) return given;
   const std::string text = json.starts_with('"') ? json_unquote(json) : given;
   if (text.empty()) return "null";
-  if (kind == Kind::number) return whole_number(text).value_or(scientific_count(text).value_or(given));
+  if (kind == Kind::number) return without_zero_fraction(text).value_or(integer_from_scientific(text).value_or(given));
   const std::optional<CalendarTime> written = calendar_time(text);
   if (written && !written->has_zone)
     warnings.emplace_back("a time without a zone is read as UTC; add Z or an offset such as +01:00");
@@ -120,7 +120,7 @@ std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& w
 }
 
 std::optional<std::string> time_cell(const std::string& cell) {
-  if (is_count_of_days(cell)) return std::nullopt;
+  if (is_spreadsheet_serial_date(cell)) return std::nullopt;
   return !is_regional_date(cell) || calendar_time(cell) ? cell : with_year_first(cell);
 }
 

@@ -7,14 +7,14 @@
 namespace waybill::input {
 namespace {
 
-constexpr std::size_t kMostCells = 16'384;  // as a sheet of Excel
+constexpr std::size_t kMaxCellsPerRow = 16'384;  // as a sheet of Excel
 
 }  // namespace
 
 RowParser::RowParser(char separator, Quotes quotes) {
   csv_init(&parser_, CSV_REPALL_NL);
   csv_set_delim(&parser_, static_cast<unsigned char>(separator));
-  if (quotes == Quotes::are_text) csv_set_quote(&parser_, 0xFF);  // no byte of UTF-8
+  if (quotes == Quotes::are_literal) csv_set_quote(&parser_, 0xFF);  // no byte of UTF-8
 }
 
 RowParser::~RowParser() { csv_free(&parser_); }
@@ -22,14 +22,14 @@ RowParser::~RowParser() { csv_free(&parser_); }
 void RowParser::on_cell(void* bytes, std::size_t size, void* self) noexcept {
   RowParser& row = *static_cast<RowParser*>(self);
   try {
-    if (row.cells_.size() < kMostCells) row.cells_.emplace_back();
+    if (row.cells_.size() < kMaxCellsPerRow) row.cells_.emplace_back();
     row.cells_.back().append(static_cast<const char*>(bytes), size);
   } catch (...) {
     row.error_ = std::current_exception();
   }
 }
 
-void RowParser::on_row(int /*ending*/, void* self) noexcept { static_cast<RowParser*>(self)->complete_ = true; }
+void RowParser::on_row(int /*ending*/, void* self) noexcept { static_cast<RowParser*>(self)->is_row_complete_ = true; }
 
 RowParser::State RowParser::feed(std::string_view line, char ending) {
   // By itself the buffer grows 128 bytes at a time.
@@ -37,20 +37,20 @@ RowParser::State RowParser::feed(std::string_view line, char ending) {
   if (csv_parse(&parser_, line.data(), line.size(), on_cell, on_row, this) == line.size())
     csv_parse(&parser_, &ending, 1, on_cell, on_row, this);
   if (error_) std::rethrow_exception(error_);
-  if (csv_error(&parser_) == CSV_EPARSE) return State::broken;
+  if (csv_error(&parser_) == CSV_EPARSE) return State::malformed;
   if (csv_error(&parser_) != CSV_SUCCESS) throw std::bad_alloc();
   // Within a line a stray quote is text. Beyond it, one that was never closed would swallow other rows.
   csv_set_opts(&parser_, CSV_REPALL_NL | CSV_STRICT);
-  return complete_ ? State::complete : State::open;
+  return is_row_complete_ ? State::complete : State::in_quoted_cell;
 }
 
 Cells cells_of(std::string_view line, char separator, RowParser::Quotes quotes) {
   RowParser row{separator, quotes};
   row.feed(line, '\n');
-  return row.take();
+  return row.take_cells();
 }
 
-std::optional<std::string> unescaped(std::string_view cell) {
+std::optional<std::string> without_backslash_escapes(std::string_view cell) {
   constexpr std::string_view kLetters = "\\tnr0";
   constexpr std::string_view kMeant{"\\\t\n\r\0", kLetters.size()};
   std::string text;

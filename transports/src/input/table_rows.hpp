@@ -16,9 +16,9 @@ using Cells = std::vector<std::string>;
 /// One row, fed line by line. Blanks outside of quotes are no part of a cell.
 class RowParser {
  public:
-  enum class Quotes { enclose, are_text };
-  /// `open`: a quoted cell goes on in the next line.
-  enum class State { complete, open, broken };
+  enum class Quotes { enclose_cells, are_literal };
+  /// `in_quoted_cell`: a quoted cell goes on in the next line.
+  enum class State { complete, in_quoted_cell, malformed };
 
   RowParser(char separator, Quotes quotes);
   ~RowParser();
@@ -27,7 +27,7 @@ class RowParser {
 
   /// `ending`: the carriage return or line feed behind the line.
   State feed(std::string_view line, char ending);
-  [[nodiscard]] Cells take() { return std::move(cells_); }
+  [[nodiscard]] Cells take_cells() { return std::move(cells_); }
 
  private:
   static void on_cell(void* bytes, std::size_t size, void* self) noexcept;
@@ -35,13 +35,13 @@ class RowParser {
 
   csv_parser parser_{};
   Cells cells_;
-  bool complete_{false};
+  bool is_row_complete_{false};
   std::exception_ptr error_;  ///< none may pass through C
 };
 
 /// Returns the cells that are complete within the line.
 [[nodiscard]] Cells cells_of(std::string_view line, char separator, RowParser::Quotes quotes);
 /// Undoes the escapes of mysql, PostgreSQL's COPY and jq's @tsv; nullopt when a backslash begins none of them.
-[[nodiscard]] std::optional<std::string> unescaped(std::string_view cell);
+[[nodiscard]] std::optional<std::string> without_backslash_escapes(std::string_view cell);
 
 }  // namespace waybill::input

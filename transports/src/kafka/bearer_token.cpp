@@ -23,10 +23,10 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::size_t kLongestToken = 65536;
+constexpr std::size_t kMaxTokenBytes = 65536;
 /// This life is assumed for a token that names none, and for a file, which may be replaced at any time.
-constexpr std::chrono::seconds kAssumedLife{60};
-constexpr std::chrono::seconds kLongestLife{86400};
+constexpr std::chrono::seconds kDefaultTokenLifetime{60};
+constexpr std::chrono::seconds kMaxTokenLifetime{86400};
 
 /// Decodes the text up to the next dot. Returns "" if it is not base64url.
 std::string from_base64url(std::string_view text) {
@@ -37,7 +37,7 @@ std::string from_base64url(std::string_view text) {
 }
 
 /// Some providers write a number as a string.
-std::optional<double> seconds_in(const nlohmann::json& object, const char* name) {
+std::optional<double> json_seconds_member(const nlohmann::json& object, const char* name) {
   const auto found = object.find(name);
   if (found == object.end()) return std::nullopt;
   const auto number = found->is_string() ? nlohmann::json::parse(found->get<std::string>(), nullptr, false) : *found;
@@ -45,24 +45,26 @@ std::optional<double> seconds_in(const nlohmann::json& object, const char* name)
 }
 
 /// `life` is the token's life in seconds, if its issuer has said it. Otherwise a JSON Web Token's `exp` is used.
-BearerToken token_of(std::string text, const std::string& option, std::optional<double> life = {}) {
+BearerToken validated_bearer_token(std::string text, const std::string& option, std::optional<double> life = {}) {
   using Seconds = std::chrono::duration<double>;
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
   const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
-  if (text.empty() || text.size() >= kLongestToken || !std::all_of(text.begin(), text.end(), is_visible))
+  if (text.empty() || text.size() >= kMaxTokenBytes || !std::all_of(text.begin(), text.end(), is_visible))
     throw TransportError(option + " gave no token; it must give one line without blanks, and nothing else");
   const Timestamp now = SystemClock{}.now();
   if (const std::size_t dot = text.find('.'); !life && dot != std::string::npos)
-    if (const auto end = seconds_in(nlohmann::json::parse(from_base64url(text.substr(dot + 1)), nullptr, false), "exp"))
+    if (const auto end =
+            json_seconds_member(nlohmann::json::parse(from_base64url(text.substr(dot + 1)), nullptr, false), "exp"))
       life = *end - Seconds{now.time_since_epoch()}.count();
   if (life && *life <= 0) throw TransportError(option + " gave a token that has expired");
-  const Seconds most = life && option != "token_file" ? kLongestLife : kAssumedLife;
+  const Seconds most = life && option != "token_file" ? kMaxTokenLifetime : kDefaultTokenLifetime;
   return {std::move(text), now + std::chrono::ceil<Duration>(std::min(life ? Seconds{*life} : most, most))};
 }
 
 BearerToken token_from_command(const Settings& settings) {
   const std::string option = "token_command";
-  return token_of(detail::run_secret_command(option, settings.options.text(option), settings.connect_timeout), option);
+  return validated_bearer_token(
+      detail::run_secret_command(option, settings.options.text(option), settings.connect_timeout), option);
 }
 
 #ifdef WAYBILL_WITH_HTTP
@@ -72,12 +74,12 @@ std::string form_encoded(const std::string& text) {
   return escaped ? escaped.get() : "";
 }
 
-std::size_t keep_token_answer(char* bytes, std::size_t /*one*/, std::size_t size, void* answer) {
-  return static_cast<std::string*>(answer)->append(bytes, size).size() > 4 * kLongestToken ? 0 : size;
+std::size_t append_token_response(char* bytes, std::size_t /*one*/, std::size_t size, void* answer) {
+  return static_cast<std::string*>(answer)->append(bytes, size).size() > 4 * kMaxTokenBytes ? 0 : size;
 }
 
 /// Runs the client credentials grant of RFC 6749, section 4.4, without following redirects. Returns the status.
-long ask_for_token(const Settings& settings, std::string& answer) {
+long request_oauth_token(const Settings& settings, std::string& answer) {
   const Options& options = settings.options;
   const std::unique_ptr<CURL, void (*)(CURL*)> curl{curl_easy_init(), curl_easy_cleanup};
   if (!curl) throw TransportError("token_url: libcurl does not start");
@@ -93,8 +95,8 @@ long ask_for_token(const Settings& settings, std::string& answer) {
   const std::string secret = detail::current_password(settings.options.text("password_file"), settings.password);
   set(CURLOPT_PASSWORD, form_encoded(secret).c_str());
   set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_TIMEOUT_MS, long{whole_milliseconds(settings.connect_timeout)});
-  set(CURLOPT_WRITEFUNCTION, &keep_token_answer);
+  set(CURLOPT_TIMEOUT_MS, long{ceil_milliseconds(settings.connect_timeout)});
+  set(CURLOPT_WRITEFUNCTION, &append_token_response);
   set(CURLOPT_WRITEDATA, &answer);
   if (const std::string& authorities = options.text("token_ca_file"); !authorities.empty()) {
     set(CURLOPT_CAINFO, authorities.c_str());
@@ -108,11 +110,11 @@ long ask_for_token(const Settings& settings, std::string& answer) {
 
 BearerToken token_from_provider(const Settings& settings) {
   std::string text;
-  const long status = ask_for_token(settings, text);
+  const long status = request_oauth_token(settings, text);
   const auto answer = nlohmann::json::parse(text, nullptr, false);
   const auto token = answer.find("access_token");
   if (status == 200 && token != answer.end() && token->is_string())
-    return token_of(token->get<std::string>(), "token_url", seconds_in(answer, "expires_in"));
+    return validated_bearer_token(token->get<std::string>(), "token_url", json_seconds_member(answer, "expires_in"));
   // Only the codes of the standard are shown: the rest of an answer may repeat the secret.
   std::string refusal = "token_url answered with status " + std::to_string(status) + " and without an access_token";
   const auto error = answer.find("error");
@@ -164,7 +166,8 @@ BearerToken fetch_token(const Settings& settings) try {
   if (!settings.options.text("token_url").empty()) return token_from_provider(settings);
 #endif
   const std::string& file = settings.options.text("token_file");
-  return file.empty() ? token_from_command(settings) : token_of(read_text_file(file, "token_file"), "token_file");
+  return file.empty() ? token_from_command(settings)
+                      : validated_bearer_token(read_text_file(file, "token_file"), "token_file");
 } catch (const ConfigError& error) {
   throw TransportError(error.what());
 }

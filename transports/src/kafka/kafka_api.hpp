@@ -105,7 +105,7 @@ using KafkaOwned = std::unique_ptr<Object, void (*)(Object*)>;
 
 /// The library counts its arrays in an int.
 template <class Element>
-[[nodiscard]] std::span<Element> elements(Element* first, int count) {
+[[nodiscard]] std::span<Element> c_array_span(Element* first, int count) {
   return {first, static_cast<std::size_t>(count)};
 }
 
@@ -113,6 +113,6 @@ using KafkaProperties = std::vector<std::pair<std::string, std::string>>;
 
 /// Returns the settings of `librdkafka_file` and then of `librdkafka`. Throws a ConfigError, which quotes no value, for
 /// one that would lose events or their order, or that an option of the URL stands for.
-[[nodiscard]] KafkaProperties passed_properties(const Settings& settings);
+[[nodiscard]] KafkaProperties user_librdkafka_properties(const Settings& settings);
 
 }  // namespace waybill::brokers

@@ -15,14 +15,14 @@ namespace {
 using KafkaErrorText = std::array<char, 512>;
 
 /// Earlier versions repeat their nonce in the last step of SCRAM, which Kafka 4 refuses.
-constexpr int kFirstWithSoundScram = 0x02060100;
+constexpr int kFirstVersionWithScramFix = 0x02060100;
 
 std::string sasl_mechanism(std::string name) {
   for (char& c : name) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
   return name;
 }
 
-std::string bytes_at(const void* data, std::size_t size) {
+std::string string_from_bytes(const void* data, std::size_t size) {
   return data == nullptr ? std::string{} : std::string{static_cast<const char*>(data), size};
 }
 
@@ -42,7 +42,7 @@ void KafkaClient::set(rd_kafka_conf_t* conf, const KafkaProperties& properties) 
 }
 
 void KafkaClient::validate_settings(rd_kafka_type_t type, const Settings& settings, const KafkaProperties& own) try {
-  const KafkaProperties passed = passed_properties(settings);
+  const KafkaProperties passed = user_librdkafka_properties(settings);
   if (passed.empty()) return;
   KafkaClient client{settings};
   KafkaOwned<rd_kafka_conf_t> conf{client.api_.rd_kafka_conf_new(), client.api_.rd_kafka_conf_destroy};
@@ -72,30 +72,30 @@ KafkaOwned<rd_kafka_conf_t> KafkaClient::configuration(const KafkaProperties& ow
                      {"ssl.ca.location", tls.ca_file},
                      {"ssl.certificate.location", tls.cert_file},
                      {"ssl.key.location", tls.key_file}});
-  if (logs_in) set_login(conf.get());
+  if (logs_in) configure_sasl(conf.get());
   set(conf.get(), own);
-  set(conf.get(), passed_properties(settings_));
+  set(conf.get(), user_librdkafka_properties(settings_));
   api_.rd_kafka_conf_set_opaque(conf.get(), this);
   api_.rd_kafka_conf_set_error_cb(conf.get(), on_error);
   api_.rd_kafka_conf_set_log_cb(conf.get(), nullptr);  // it would write to standard error
   return conf;
 }
 
-void KafkaClient::set_login(rd_kafka_conf_t* conf) {
+void KafkaClient::configure_sasl(rd_kafka_conf_t* conf) {
   const std::string& mechanism = settings_.options.text("sasl");
   set(conf, {{"sasl.mechanism", sasl_mechanism(mechanism)}});
   if (mechanism != "oauthbearer")
     return set(conf, {{"sasl.username", settings_.user}, {"sasl.password", settings_.password}});
-  first_token_ = fetch_token(settings_);  // Fetched here, so that a failure is reported at once.
+  prefetched_token_ = fetch_token(settings_);  // Fetched here, so that a failure is reported at once.
   api_.rd_kafka_conf_enable_sasl_queue(conf, 1);
-  api_.rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
+  api_.rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_refresh);
 }
 
 /// The library calls when four fifths of a token's life are over, and ten seconds after a failure.
-void KafkaClient::on_token_due(rd_kafka_t* handle, const char* /*config*/, void* opaque) {
+void KafkaClient::on_token_refresh(rd_kafka_t* handle, const char* /*config*/, void* opaque) {
   auto& self = *static_cast<KafkaClient*>(opaque);
   try {
-    const std::optional<BearerToken> first = std::exchange(self.first_token_, std::nullopt);
+    const std::optional<BearerToken> first = std::exchange(self.prefetched_token_, std::nullopt);
     const BearerToken token = first ? *first : fetch_token(self.settings_);
     const std::vector<std::string> extensions = sasl_extensions(self.settings_);
     std::vector<const char*> words;
@@ -131,13 +131,13 @@ void KafkaClient::create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf)
 void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf) {
   const Countdown time{settings_.connect_timeout};
   create(type, std::move(conf));
-  if (first_token_)
+  if (prefetched_token_)
     if (const KafkaOwned<rd_kafka_error_t> failed{api_.rd_kafka_sasl_background_callbacks_enable(handle_),
                                                   api_.rd_kafka_error_destroy})
       throw TransportError("librdkafka can't start its thread for tokens");
   // "All brokers are down" is no reason to give up: it is said before a host's second address is tried.
-  while (!time.over() && !(is_login_or_tls_refused_ && were_all_brokers_down_)) {
-    if (char* cluster = api_.rd_kafka_clusterid(handle_, std::min(50, whole_milliseconds(time.left()))))
+  while (!time.has_expired() && !(is_login_or_tls_refused_ && were_all_brokers_down_)) {
+    if (char* cluster = api_.rd_kafka_clusterid(handle_, std::min(50, ceil_milliseconds(time.left()))))
       return api_.rd_kafka_mem_free(handle_, cluster);
     api_.rd_kafka_poll(handle_, 0);
   }
@@ -148,10 +148,10 @@ void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf
 KafkaClient::Metadata KafkaClient::metadata(rd_kafka_topic_t* topic) {
   for (const Countdown time{settings_.timeout};;) {
     const rd_kafka_metadata_t* answer = nullptr;
-    const auto code = api_.rd_kafka_metadata(handle_, 0, topic, &answer, whole_milliseconds(time.left()));
+    const auto code = api_.rd_kafka_metadata(handle_, 0, topic, &answer, ceil_milliseconds(time.left()));
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return {answer, api_.rd_kafka_metadata_destroy};
     // A broker closes a connection whose token has expired, and the next one works.
-    if (code != RD_KAFKA_RESP_ERR__TRANSPORT || time.over())
+    if (code != RD_KAFKA_RESP_ERR__TRANSPORT || time.has_expired())
       throw TransportError(last_connection_error_.empty() ? api_.rd_kafka_err2str(code) : last_connection_error_);
   }
 }
@@ -169,7 +169,7 @@ std::string KafkaClient::cluster_setting(rd_kafka_ResourceType_t type, const std
   if (asked == nullptr) return {};
   api_.rd_kafka_DescribeConfigs(handle_, &asked, 1, nullptr, queue.get());
   const KafkaOwned<rd_kafka_event_t> answer{
-      api_.rd_kafka_queue_poll(queue.get(), whole_milliseconds(settings_.timeout / 4)), api_.rd_kafka_event_destroy};
+      api_.rd_kafka_queue_poll(queue.get(), ceil_milliseconds(settings_.timeout / 4)), api_.rd_kafka_event_destroy};
   if (!answer || api_.rd_kafka_event_error(answer.get()) != RD_KAFKA_RESP_ERR_NO_ERROR) return {};
   std::size_t count = 0;
   const auto** resources =
@@ -183,10 +183,10 @@ std::string KafkaClient::cluster_setting(rd_kafka_ResourceType_t type, const std
   return {};
 }
 
-Message KafkaClient::content_of(const rd_kafka_message_t& record) const {
+Message KafkaClient::message_from_record(const rd_kafka_message_t& record) const {
   Message message{.topic = api_.rd_kafka_topic_name(record.rkt),
-                  .key = bytes_at(record.key, record.key_len),
-                  .body = bytes_at(record.payload, record.len)};
+                  .key = string_from_bytes(record.key, record.key_len),
+                  .body = string_from_bytes(record.payload, record.len)};
   rd_kafka_headers_t* headers = nullptr;
   if (api_.rd_kafka_message_headers(&record, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return message;
   const char* name = nullptr;
@@ -194,11 +194,11 @@ Message KafkaClient::content_of(const rd_kafka_message_t& record) const {
   std::size_t size = 0;
   while (api_.rd_kafka_header_get_all(headers, message.headers.size(), &name, &value, &size) ==
          RD_KAFKA_RESP_ERR_NO_ERROR)
-    message.headers.emplace_back(name, bytes_at(value, size));
+    message.headers.emplace_back(name, string_from_bytes(value, size));
   return message;
 }
 
-void KafkaClient::require_alive() const {
+void KafkaClient::throw_if_fatally_failed() const {
   // The library reconnects by itself, with the password that it was created with.
   if (is_login_or_tls_refused_ && settings_.options.given("password_command"))
     throw TransportError(last_connection_error_);
@@ -220,7 +220,8 @@ void KafkaClient::on_error(rd_kafka_t* /*handle*/, int code, const char* reason,
   // Without "(after 3ms in state CONNECT)" the same trouble has the same text.
   const std::string_view text{reason};
   self.last_connection_error_ = text.substr(0, text.rfind(" (after "));
-  if (text.find("mechanism SCRAM") != std::string_view::npos && self.api_.rd_kafka_version() < kFirstWithSoundScram)
+  if (text.find("mechanism SCRAM") != std::string_view::npos &&
+      self.api_.rd_kafka_version() < kFirstVersionWithScramFix)
     self.last_connection_error_ +=
         " (Kafka 4 also refuses the right password if librdkafka is older than 2.6.1, as this one is)";
 }

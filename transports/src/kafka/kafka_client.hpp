@@ -41,9 +41,9 @@ class KafkaClient {
   [[nodiscard]] std::string cluster_setting(rd_kafka_ResourceType_t type, const std::string& owner,
                                             std::string_view name) const;
   /// Returns a record's topic, key, headers and body.
-  [[nodiscard]] Message content_of(const rd_kafka_message_t& record) const;
+  [[nodiscard]] Message message_from_record(const rd_kafka_message_t& record) const;
   /// Throws TransportError if this instance will never work again.
-  void require_alive() const;
+  void throw_if_fatally_failed() const;
 
   const KafkaApi& api_{rdkafka()};
   const Settings& settings_;
@@ -53,12 +53,12 @@ class KafkaClient {
 
  private:
   void create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf);
-  void set_login(rd_kafka_conf_t* conf);
-  static void on_token_due(rd_kafka_t* handle, const char* config, void* opaque);
+  void configure_sasl(rd_kafka_conf_t* conf);
+  static void on_token_refresh(rd_kafka_t* handle, const char* config, void* opaque);
   static void on_error(rd_kafka_t* handle, int code, const char* reason, void* opaque);
 
   bool is_login_or_tls_refused_{false};  ///< The login or the TLS handshake was refused.
-  std::optional<BearerToken> first_token_;
+  std::optional<BearerToken> prefetched_token_;
 };
 
 /// These return the library settings that the producer and the consumer need.

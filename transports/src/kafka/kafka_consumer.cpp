@@ -20,11 +20,11 @@ namespace waybill::brokers {
 namespace {
 
 /// A killed member keeps its partitions for this long, while the others wait for them.
-constexpr std::chrono::milliseconds kKafkaSession{10'000};
+constexpr std::chrono::milliseconds kKafkaSessionTimeout{10'000};
 /// New topics and partitions are looked for this often.
 constexpr std::chrono::milliseconds kMetadataInterval{3'000};
 /// Nobody deletes a topic, makes it anew and fills it within this time.
-constexpr std::chrono::milliseconds kTooShortForNewTopic{100};
+constexpr std::chrono::milliseconds kRecreationCheckInterval{100};
 
 /// Returns 32-bit FNV-1a, which must be the same in every build. It is the low half of the wider arithmetic.
 std::string digest_of(const Message& message) {
@@ -37,7 +37,8 @@ std::string digest_of(const Message& message) {
 
 class KafkaConsumer final : public IConsumer, private KafkaClient {
  public:
-  explicit KafkaConsumer(const Settings& settings) : KafkaClient(settings), offsets_(connected(), group_, timeout_) {
+  explicit KafkaConsumer(const Settings& settings)
+      : KafkaClient(settings), group_offsets_(connect_and_get_handle(), group_, timeout_) {
     api_.rd_kafka_poll_set_consumer(handle_);
     PartitionList subscription;
     std::istringstream names{settings.path};
@@ -54,12 +55,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   /// Leaves the group, so that the next member need not wait for this one's session to run out.
   ~KafkaConsumer() override {
-    closing_ = true;
+    is_closing_ = true;
     const KafkaOwned<rd_kafka_queue_t> queue{api_.rd_kafka_queue_new(handle_), api_.rd_kafka_queue_destroy};
     const KafkaOwned<rd_kafka_error_t> failed{api_.rd_kafka_consumer_close_queue(handle_, queue.get()),
                                               api_.rd_kafka_error_destroy};
     const Countdown time{timeout_};
-    while (!failed && api_.rd_kafka_consumer_closed(handle_) == 0 && !time.over())
+    while (!failed && api_.rd_kafka_consumer_closed(handle_) == 0 && !time.has_expired())
       if (auto* fetched_ahead = api_.rd_kafka_consume_queue(queue.get(), 10))
         api_.rd_kafka_message_destroy(fetched_ahead);
   }
@@ -68,18 +69,18 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     received_positions_.clear();
     commit();  // The commit makes up for a commit that was put off because of a loss.
     // When all brokers are down the library tries for ever, and says nothing.
-    if (std::exchange(were_all_brokers_down_, false) || next_refresh_.over()) refresh_metadata();
-    if (assigned_ && must_restart_fetching()) begin();
+    if (std::exchange(were_all_brokers_down_, false) || next_metadata_refresh_.has_expired()) refresh_metadata();
+    if (has_assignment_ && must_restart_fetching()) begin();
     std::vector<Message> messages = poll(wait);
-    require_alive();
-    if (!messages.empty()) check_offsets();
+    throw_if_fatally_failed();
+    if (!messages.empty()) detect_deleted_group_offsets();
     // Drop messages that may be of a recreated topic, or another member's by now. The others are fetched again.
     if (!is_fetching_) {
       messages.clear();
       received_positions_.clear();
     }
     if (losses_.empty()) commit();  // After a commit, losses could not be found again.
-    watch_progress();
+    check_progress_deadlines();
     return messages;
   }
 
@@ -92,7 +93,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
         found->second.advance(std::move(place));
       else
         partition_positions_[name.first][name.second] = std::move(place);
-    if (next_offset_check_.over()) check_offsets();
+    if (next_offset_check_.has_expired()) detect_deleted_group_offsets();
     commit();
   }
 
@@ -101,11 +102,11 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (std::exchange(is_fetching_, false)) assign(PartitionList{}.get());
     while (next_record(Duration{0})) {
     }
-    expect_progress();
+    restart_progress_deadlines();
   }
 
   [[nodiscard]] bool ready() const override {
-    if (!assigned_) return are_all_topics_missing();
+    if (!has_assignment_) return are_all_topics_missing();
     return !must_restart_fetching() &&
            std::none_of(readers_.begin(), readers_.end(), [&](auto& one) { return expects_more_records(one); });
   }
@@ -117,12 +118,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     std::string last_topic;  // one partition speaks for its topic
     for (const auto& one : readers_) {
       const std::string& topic = one.first.first;
-      const bool late = report_deadline_.over() && expects_more_records(one);
+      const bool late = stall_warning_deadline_.has_expired() && expects_more_records(one);
       if (topic == last_topic || topic_errors_.contains(topic) || (one.second.trouble.empty() && !late)) continue;
       add(one.second.name() + ": " + (late ? leader_timeout_text() : one.second.trouble));
       last_topic = topic;
     }
-    if (!assigned_ && report_deadline_.over() && !are_all_topics_missing())
+    if (!has_assignment_ && stall_warning_deadline_.has_expired() && !are_all_topics_missing())
       add("group '" + group_ + "' has handed out no partitions within " + format_duration(timeout_) +
           ": it waits for another member, or has no coordinator");
     return text;
@@ -131,10 +132,10 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   /// Counts offsets up to the end that the last fetch has named. That lies beyond the end that a partition reports
   /// while a transaction is open, which holds back all later records, those of other producers too.
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
-    if (!assigned_ || !partitions_without_reader_.empty()) return std::nullopt;
+    if (!has_assignment_ || !partitions_without_reader_.empty()) return std::nullopt;
     std::uint64_t waiting = 0;
     for (const auto& [name, reader] : readers_) {
-      if (reader.place().next == LogPlace::kOldest) continue;
+      if (reader.place().next == PartitionPosition::kOldestOffset) continue;
       std::int64_t oldest = 0;
       std::int64_t end = 0;
       api_.rd_kafka_get_watermark_offsets(handle_, name.first.c_str(), name.second, &oldest, &end);
@@ -144,13 +145,15 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
-  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(partition_positions_, group_); }
+  [[nodiscard]] std::string checkpoint() const override {
+    return format_partition_checkpoint(partition_positions_, group_);
+  }
 
  private:
-  using Readers = std::map<PartitionName, PartitionReader>;
+  using Readers = std::map<TopicPartition, PartitionReader>;
   using State = PartitionReader::State;
 
-  rd_kafka_t* connected() {
+  rd_kafka_t* connect_and_get_handle() {
     auto conf = configuration(kafka_consumer_properties(settings_));
     api_.rd_kafka_conf_set_rebalance_cb(conf.get(), on_rebalance);
     connect(RD_KAFKA_CONSUMER, std::move(conf));
@@ -161,35 +164,35 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   /// it is over.
   void refresh_metadata() {
     const auto cluster = metadata(nullptr);
-    partitions_.clear();
+    has_leader_by_partition_.clear();
     topic_errors_.clear();
-    for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
+    for (const auto& topic : c_array_span(cluster->topics, cluster->topic_cnt)) {
       if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (!listed_topics_.contains(topic.topic)) continue;
         topic_errors_[topic.topic] = api_.rd_kafka_err2str(topic.err);
         partition_positions_[topic.topic];  // all that it will hold is written after the first contact
       }
-      for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
-        partitions_[{topic.topic, partition.id}] = partition.leader >= 0;
+      for (const auto& partition : c_array_span(topic.partitions, topic.partition_cnt)) {
+        has_leader_by_partition_[{topic.topic, partition.id}] = partition.leader >= 0;
         if (partition.leader < 0 &&
             (listed_topics_.contains(topic.topic) || partition_positions_.contains(topic.topic)))
           topic_errors_.try_emplace(topic.topic, "partition " + std::to_string(partition.id) + " has no leader");
       }
     }
-    check_offsets();
+    detect_deleted_group_offsets();
     for (const auto& [name, reader] : readers_)
       if (reader.state() == State::failed) is_fetching_ = false;
-    next_refresh_ = Countdown{kMetadataInterval};
+    next_metadata_refresh_ = Countdown{kMetadataInterval};
   }
 
-  [[nodiscard]] bool has_leader(const PartitionName& name) const {
-    const auto found = partitions_.find(name);
-    return found != partitions_.end() && found->second;
+  [[nodiscard]] bool has_leader(const TopicPartition& name) const {
+    const auto found = has_leader_by_partition_.find(name);
+    return found != has_leader_by_partition_.end() && found->second;
   }
 
   /// The library joins the group only when one of the topics is there.
   [[nodiscard]] bool are_all_topics_missing() const {
-    return !subscribes_by_pattern_ && !topic_errors_.empty() && partitions_.empty();
+    return !subscribes_by_pattern_ && !topic_errors_.empty() && has_leader_by_partition_.empty();
   }
 
   [[nodiscard]] bool expects_more_records(const Readers::value_type& one) const {
@@ -208,7 +211,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   rd_kafka_resp_err_t assign(const rd_kafka_topic_partition_list_t* partitions) {
     const rd_kafka_resp_err_t code = api_.rd_kafka_assign(handle_, partitions);
     rd_kafka_topic_partition_list_t* unused = nullptr;
-    if (!closing_ && api_.rd_kafka_assignment(handle_, &unused) == RD_KAFKA_RESP_ERR_NO_ERROR)
+    if (!is_closing_ && api_.rd_kafka_assignment(handle_, &unused) == RD_KAFKA_RESP_ERR_NO_ERROR)
       api_.rd_kafka_topic_partition_list_destroy(unused);
     return code;
   }
@@ -219,29 +222,29 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     PartitionList assignment;
     for (auto& [name, reader] : readers_) {
       const std::int64_t offset = reader.begin();
-      assignment.add(name, offset == LogPlace::kOldest ? RD_KAFKA_OFFSET_BEGINNING : offset);
+      assignment.add(name, offset == PartitionPosition::kOldestOffset ? RD_KAFKA_OFFSET_BEGINNING : offset);
     }
     if (const auto code = assign(assignment.get()))
       throw TransportError(std::string{"can't begin to fetch: "} + api_.rd_kafka_err2str(code));
     is_fetching_ = true;
-    expect_progress();
+    restart_progress_deadlines();
   }
 
   /// Finds the start positions of newly assigned partitions. It records those of other members' partitions too, since
   /// this member may be given them after the group's offsets have expired.
   void find_start_positions() {
     refresh_metadata();
-    std::map<std::string, std::vector<PartitionName>> topics;
-    for (const PartitionName& name : partitions_without_reader_) {
-      partitions_.try_emplace(name, true);
+    std::map<std::string, std::vector<TopicPartition>> topics;
+    for (const TopicPartition& name : partitions_without_reader_) {
+      has_leader_by_partition_.try_emplace(name, true);
       topics[name.first];
     }
-    std::vector<PartitionName> all;
-    for (const auto& [name, led] : partitions_)
+    std::vector<TopicPartition> all;
+    for (const auto& [name, led] : has_leader_by_partition_)
       if (const auto found = topics.find(name.first); found != topics.end())
         found->second.push_back(all.emplace_back(name));
-    PartitionPlaces committed = offsets_.committed(all);
-    const bool first_contact = !std::exchange(has_had_contact_, true);
+    PositionsByPartition committed = group_offsets_.committed(all);
+    const bool first_contact = !std::exchange(has_read_group_offsets_, true);
     for (const auto& [topic, names] : topics) {
       const bool known = partition_positions_.contains(topic);
       const bool is_new = std::none_of(names.begin(), names.end(), [&](auto& one) { return committed.contains(one); });
@@ -249,24 +252,24 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
         commit_initial_offsets(names, from_latest_ && (first_contact || listed_topics_.contains(topic)), committed);
       // A partition that was added since has begun at zero.
       for (const auto& [same, number] : names)
-        partition_positions_[topic].try_emplace(number, known ? LogPlace{0} : LogPlace{});
+        partition_positions_[topic].try_emplace(number, known ? PartitionPosition{0} : PartitionPosition{});
     }
     for (const auto& [name, place] : committed) partition_positions_[name.first][name.second] = place;
-    for (const PartitionName& name : std::exchange(partitions_without_reader_, {}))
+    for (const TopicPartition& name : std::exchange(partitions_without_reader_, {}))
       readers_.try_emplace(name, name.first, name.second, partition_positions_[name.first][name.second],
                            committed.contains(name));
   }
 
   /// Commits the group's first offsets in a topic, whether a message comes or not.
-  void commit_initial_offsets(std::vector<PartitionName> names, bool at_ends, PartitionPlaces& committed) {
-    std::erase_if(names, [&](const PartitionName& name) { return !has_leader(name); });
-    const PartitionPlaces edges = offsets_.start_or_end_positions(names, at_ends);
-    for (const PartitionName& name : offsets_.commit(edges)) committed[name] = edges.at(name);
+  void commit_initial_offsets(std::vector<TopicPartition> names, bool at_ends, PositionsByPartition& committed) {
+    std::erase_if(names, [&](const TopicPartition& name) { return !has_leader(name); });
+    const PositionsByPartition edges = group_offsets_.start_or_end_positions(names, at_ends);
+    for (const TopicPartition& name : group_offsets_.commit(edges)) committed[name] = edges.at(name);
     for (const auto& [name, place] : edges) partition_positions_[name.first][name.second] = place;
   }
 
   [[nodiscard]] KafkaOwned<rd_kafka_message_t> next_record(Duration wait) {
-    return {api_.rd_kafka_consumer_poll(handle_, whole_milliseconds(wait)), api_.rd_kafka_message_destroy};
+    return {api_.rd_kafka_consumer_poll(handle_, ceil_milliseconds(wait)), api_.rd_kafka_message_destroy};
   }
 
   std::vector<Message> poll(Duration wait) {
@@ -275,12 +278,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       const auto record = next_record(std::exchange(wait, {}));
       if (!record) break;
       if (record->rkt == nullptr || record->partition < 0) {
-        take_error_of_group(*record);
+        handle_group_error(*record);
         continue;
       }
       const auto found = readers_.find({api_.rd_kafka_topic_name(record->rkt), record->partition});
       if (found == readers_.end() || !is_fetching_ || !found->second.is_starting_or_reading()) continue;
-      if (auto message = take(*found, *record)) {
+      if (auto message = handle_record(*found, *record)) {
         bytes += record->len;
         messages.push_back(std::move(*message));
       }
@@ -288,49 +291,50 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     return messages;
   }
 
-  void take_error_of_group(const rd_kafka_message_t& record) {
+  void handle_group_error(const rd_kafka_message_t& record) {
     const bool of_topic = record.err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
                           record.err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
                           record.err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION;
-    if (of_topic) next_refresh_ = Countdown{Duration{0}};
+    if (of_topic) next_metadata_refresh_ = Countdown{Duration{0}};
     // After too long a pause the library joins again by itself.
     if (!of_topic && record.err != RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED)
       throw TransportError(api_.rd_kafka_message_errstr(&record));
   }
 
-  void take_error(PartitionReader& reader, const rd_kafka_message_t& record) const {
+  void handle_partition_error(PartitionReader& reader, const rd_kafka_message_t& record) const {
     if (record.err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && record.offset >= 0)
-      return reader.out_of_range(record.offset);
+      return reader.note_offset_out_of_range(record.offset);
     reader.trouble = api_.rd_kafka_err2str(record.err);
     // The library repeats a fetch that was forbidden, but it goes on behind records that it can't decode.
     if (record.err != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED) reader.fail();
   }
 
   /// Returns the message, unless the record is an error, the partition's end, or lies before the place.
-  std::optional<Message> take(Readers::value_type& one, const rd_kafka_message_t& record) {
+  std::optional<Message> handle_record(Readers::value_type& one, const rd_kafka_message_t& record) {
     auto& [name, reader] = one;
     const bool is_end = record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
     if (record.err != RD_KAFKA_RESP_ERR_NO_ERROR && !is_end) {
-      take_error(reader, record);
+      handle_partition_error(reader, record);
       return std::nullopt;
     }
     Message message = is_end ? Message{} : message_of(record);
-    expect_progress();
+    restart_progress_deadlines();
     reader.at_end = is_end;
     if (reader.state() == State::starting)
-      report(reader.first_answer(record.offset, message.position, [&] { return log_start(one.first); }));
+      add_loss(reader.verify_first_fetch(record.offset, message.position, [&] { return log_start(one.first); }));
     if (reader.state() != State::reading || record.offset < reader.place().next) return std::nullopt;
     reader.trouble.clear();
     if (is_end) {
       skip_transaction_markers(one, record.offset);
       return std::nullopt;
     }
-    received_positions_.emplace_back(name, LogPlace{record.offset + 1, Landmark{record.offset, message.position}});
+    received_positions_.emplace_back(
+        name, PartitionPosition{record.offset + 1, LastReadMessage{record.offset, message.position}});
     return message;
   }
 
-  [[nodiscard]] std::optional<std::int64_t> log_start(const PartitionName& name) const {
-    const PartitionPlaces starts = offsets_.start_or_end_positions({name}, false);
+  [[nodiscard]] std::optional<std::int64_t> log_start(const TopicPartition& name) const {
+    const PositionsByPartition starts = group_offsets_.start_or_end_positions({name}, false);
     return starts.empty() ? std::nullopt : std::optional(starts.begin()->second.next);
   }
 
@@ -341,23 +345,23 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (last != received_positions_.rend())
       last->second.next = std::max(last->second.next, end);
     else if (end > one.second.place().next)
-      one.second.advance({end, one.second.place().landmark});
+      one.second.advance({end, one.second.place().last_read});
   }
 
   /// Records a loss. Every partition of a recreated topic reports the same one, so an uncounted loss is kept once.
-  void report(std::optional<Loss> loss) {
+  void add_loss(std::optional<Loss> loss) {
     if (!loss) return;
     if (loss->count || reported_losses_.insert(loss->reason).second) losses_.push_back(std::move(*loss));
   }
 
   /// Kafka deletes a group's offsets with their topic. The library would go on in a new one at the old offset.
-  void check_offsets() {
-    next_offset_check_ = Countdown{kTooShortForNewTopic};
-    std::vector<PartitionName> names;
+  void detect_deleted_group_offsets() {
+    next_offset_check_ = Countdown{kRecreationCheckInterval};
+    std::vector<TopicPartition> names;
     for (const auto& [name, reader] : readers_)
       if (reader.committed()) names.push_back(name);
-    const PartitionPlaces committed = offsets_.committed(names);
-    for (const PartitionName& name : names) {
+    const PositionsByPartition committed = group_offsets_.committed(names);
+    for (const TopicPartition& name : names) {
       if (committed.contains(name)) continue;
       readers_.at(name).note_offset_gone();
       is_fetching_ = false;
@@ -365,30 +369,31 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   void commit() {
-    PartitionPlaces to_commit;
+    PositionsByPartition to_commit;
     for (auto& [name, reader] : readers_) {
       partition_positions_[name.first][name.second] = reader.place();
-      if (reader.take_needs_commit() && reader.place().next != LogPlace::kOldest)
+      if (reader.take_needs_commit() && reader.place().next != PartitionPosition::kOldestOffset)
         to_commit.emplace(name, reader.place());
     }
-    for (const PartitionName& name : offsets_.commit(to_commit)) readers_.at(name).confirm_commit();
+    for (const TopicPartition& name : group_offsets_.commit(to_commit)) readers_.at(name).confirm_commit();
   }
 
-  void expect_progress() {
-    report_deadline_ = Countdown{timeout_};
-    give_up_deadline_ = Countdown{timeout_ + kKafkaSession};
+  void restart_progress_deadlines() {
+    stall_warning_deadline_ = Countdown{timeout_};
+    give_up_deadline_ = Countdown{timeout_ + kKafkaSessionTimeout};
   }
 
   /// Ends long waits: a group without a coordinator is an error, and a silent partition is no longer waited for.
-  void watch_progress() {
+  void check_progress_deadlines() {
     if (ready()) {
       reported_losses_.clear();
-      return expect_progress();
+      return restart_progress_deadlines();
     }
-    if (!give_up_deadline_.over()) return;
-    give_up_deadline_ = Countdown{timeout_ + kKafkaSession};
-    if (!assigned_ && partitions_.empty()) throw TransportError("no topic matches '" + settings_.path + "'");
-    if (!assigned_) (void)offsets_.committed({partitions_.begin()->first});
+    if (!give_up_deadline_.has_expired()) return;
+    give_up_deadline_ = Countdown{timeout_ + kKafkaSessionTimeout};
+    if (!has_assignment_ && has_leader_by_partition_.empty())
+      throw TransportError("no topic matches '" + settings_.path + "'");
+    if (!has_assignment_) (void)group_offsets_.committed({has_leader_by_partition_.begin()->first});
     for (auto& one : readers_)
       if (expects_more_records(one)) one.second.trouble = leader_timeout_text();
   }
@@ -398,7 +403,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   }
 
   [[nodiscard]] Message message_of(const rd_kafka_message_t& record) const {
-    Message message = content_of(record);
+    Message message = message_from_record(record);
     // The id includes the time, because a recreated topic counts from zero again.
     message.id = std::to_string(record.partition) + '-' + std::to_string(record.offset) + '-' +
                  std::to_string(api_.rd_kafka_message_timestamp(&record, nullptr));
@@ -410,44 +415,45 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   static void on_rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t what, rd_kafka_topic_partition_list_t* partitions,
                            void* opaque) {
     auto& self = static_cast<KafkaConsumer&>(*static_cast<KafkaClient*>(opaque));
-    self.assigned_ = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
-    self.assign(self.assigned_ ? PartitionList{}.get() : nullptr);
+    self.has_assignment_ = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+    self.assign(self.has_assignment_ ? PartitionList{}.get() : nullptr);
     self.is_fetching_ = false;
     self.readers_.clear();
     self.partitions_without_reader_.clear();
-    self.expect_progress();
+    self.restart_progress_deadlines();
     self.api_.rd_kafka_yield(handle);
-    if (!self.assigned_) return;
-    for (const auto& one : elements(partitions->elems, partitions->cnt))
+    if (!self.has_assignment_) return;
+    for (const auto& one : c_array_span(partitions->elems, partitions->cnt))
       self.partitions_without_reader_.emplace_back(one.topic, one.partition);
   }
 
   const std::string& group_{settings_.options.text("group")};
   bool from_latest_{settings_.options.text("from") == "latest"};
   Duration timeout_{settings_.timeout};
-  GroupOffsets offsets_;
-  LogPlaces partition_positions_{places_of(settings_.checkpoint, group_)};  ///< The list has missing topics too.
-  bool has_had_contact_{!partition_positions_.empty()};
+  GroupOffsets group_offsets_;
+  PositionsByTopic partition_positions_{
+      parse_partition_checkpoint(settings_.checkpoint, group_)};  ///< The list has missing topics too.
+  bool has_read_group_offsets_{!partition_positions_.empty()};
 
   std::map<std::string, KafkaOwned<rd_kafka_topic_t>>
       listed_topics_;  ///< They are kept so that refresh_metadata() asks about them.
   bool subscribes_by_pattern_{false};
-  std::map<PartitionName, bool> partitions_;         ///< The map says whether each has a leader.
-  std::map<std::string, std::string> topic_errors_;  ///< The map says what is wrong with each topic.
-  Countdown next_refresh_{Duration{0}};
+  std::map<TopicPartition, bool> has_leader_by_partition_;  ///< The map says whether each has a leader.
+  std::map<std::string, std::string> topic_errors_;         ///< The map says what is wrong with each topic.
+  Countdown next_metadata_refresh_{Duration{0}};
 
-  bool closing_{false};
-  bool assigned_{false};
-  std::vector<PartitionName> partitions_without_reader_;  ///< These are assigned but have no reader yet.
+  bool is_closing_{false};
+  bool has_assignment_{false};
+  std::vector<TopicPartition> partitions_without_reader_;  ///< These are assigned but have no reader yet.
   Readers readers_;
   bool is_fetching_{false};  ///< The library fetches from where the readers began.
-  std::vector<std::pair<PartitionName, LogPlace>>
+  std::vector<std::pair<TopicPartition, PartitionPosition>>
       received_positions_;  ///< The list has the place after each message received.
   Countdown next_offset_check_{Duration{0}};
   // When this runs out without progress, trouble() reports the wait.
-  Countdown report_deadline_{timeout_};
-  // When this runs out too, watch_progress() ends the wait.
-  Countdown give_up_deadline_{timeout_ + kKafkaSession};
+  Countdown stall_warning_deadline_{timeout_};
+  // When this runs out too, check_progress_deadlines() ends the wait.
+  Countdown give_up_deadline_{timeout_ + kKafkaSessionTimeout};
   std::vector<Loss> losses_;
   std::set<std::string> reported_losses_;  ///< These uncounted losses were reported since it was last ready.
 };
@@ -459,7 +465,7 @@ KafkaProperties kafka_consumer_properties(const Settings& settings) {
           {"auto.offset.reset", "error"},  // the library would skip in silence
           {"enable.auto.commit", "false"},
           {"enable.partition.eof", "true"},
-          {"session.timeout.ms", std::to_string(kKafkaSession.count())},
+          {"session.timeout.ms", std::to_string(kKafkaSessionTimeout.count())},
           {"topic.metadata.refresh.interval.ms", std::to_string(kMetadataInterval.count())},
           {"fetch.wait.max.ms", "100"},  // other requests wait behind a fetch
           {"queued.min.messages", "20000"},

@@ -11,25 +11,25 @@
 namespace waybill::brokers {
 namespace {
 
-class KafkaExaminer final : private KafkaClient {
+class KafkaDurabilityChecker final : private KafkaClient {
  public:
-  explicit KafkaExaminer(const Settings& settings) : KafkaClient(settings) {
+  explicit KafkaDurabilityChecker(const Settings& settings) : KafkaClient(settings) {
     connect(RD_KAFKA_PRODUCER, configuration(kafka_producer_properties(settings_)));
   }
 
-  void examine(Durability& report) {
+  void examine(DurabilityReport& report) {
     const Metadata cluster = all_topics();
     const std::string glob = glob_of_address(settings_.path);
     const Countdown time{settings_.timeout};
     std::size_t found = 0;
     std::size_t unread = 0;
-    for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
+    for (const auto& topic : c_array_span(cluster->topics, cluster->topic_cnt)) {
       // By custom, the topics of Kafka and its tools begin with _.
       if (!glob_match(glob, topic.topic) || (topic.topic[0] == '_' && glob[0] != '_')) continue;
       ++found;
-      if (time.over() || !examine_topic(topic, cluster->broker_cnt)) ++unread;
+      if (time.has_expired() || !examine_topic(topic, cluster->broker_cnt)) ++unread;
     }
-    for (const auto& [fault, topics] : faults_)
+    for (const auto& [fault, topics] : topics_by_finding_)
       report.warn("topic '" + topics.front() + "'" +
                       (topics.size() > 1 ? " and " + std::to_string(topics.size() - 1) + " more" : "") + ": " +
                       fault.first,
@@ -45,7 +45,7 @@ class KafkaExaminer final : private KafkaClient {
   /// Lists all topics, because asking for one by name could create it.
   [[nodiscard]] Metadata all_topics() const {
     const rd_kafka_metadata_t* answer = nullptr;
-    const auto code = api_.rd_kafka_metadata(handle_, 1, nullptr, &answer, whole_milliseconds(settings_.timeout));
+    const auto code = api_.rd_kafka_metadata(handle_, 1, nullptr, &answer, ceil_milliseconds(settings_.timeout));
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) throw TransportError(api_.rd_kafka_err2str(code));
     return {answer, api_.rd_kafka_metadata_destroy};
   }
@@ -53,8 +53,10 @@ class KafkaExaminer final : private KafkaClient {
   /// Returns false if the cluster does not tell the topic's settings.
   bool examine_topic(const rd_kafka_metadata_topic& topic, int brokers) {
     const auto setting = [&](const char* name) { return cluster_setting(RD_KAFKA_RESOURCE_TOPIC, topic.topic, name); };
-    const auto add = [&](const char* fault, const char* advice) { faults_[{fault, advice}].emplace_back(topic.topic); };
-    const bool has_copies = std::ranges::all_of(elements(topic.partitions, topic.partition_cnt),
+    const auto add = [&](const char* fault, const char* advice) {
+      topics_by_finding_[{fault, advice}].emplace_back(topic.topic);
+    };
+    const bool has_copies = std::ranges::all_of(c_array_span(topic.partitions, topic.partition_cnt),
                                                 [](const auto& partition) { return partition.replica_cnt > 1; });
     if (!has_copies && brokers > 1) add("a partition has only one replica", "raise the replication factor to 3");
     const std::string in_sync = setting("min.insync.replicas");
@@ -74,11 +76,13 @@ class KafkaExaminer final : private KafkaClient {
   bool is_compaction_harmful_{!settings_.options.boolean("tombstones") && glob_of_address(settings_.path) != "*" &&
                               settings_.options.text("key").find("{event_no}") == std::string::npos};
   /// The key is a fault with its remedy, and the value lists the topics that have it.
-  std::map<std::pair<std::string, std::string>, std::vector<std::string>> faults_;
+  std::map<std::pair<std::string, std::string>, std::vector<std::string>> topics_by_finding_;
 };
 
 }  // namespace
 
-void examine_kafka(const Settings& settings, Durability& report) { KafkaExaminer{settings}.examine(report); }
+void check_kafka_durability(const Settings& settings, DurabilityReport& report) {
+  KafkaDurabilityChecker{settings}.examine(report);
+}
 
 }  // namespace waybill::brokers

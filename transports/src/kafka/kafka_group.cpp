@@ -1,5 +1,5 @@
-// Reads and commits the offsets of a Kafka consumer group. Each offset's metadata holds the text of a LogPlace, by
-// which a reader can tell later whether the topic is still the same one.
+// Reads and commits the offsets of a Kafka consumer group. Each offset's metadata holds the text of a
+// PartitionPosition, by which a reader can tell later whether the topic is still the same one.
 
 #include "kafka/kafka_group.hpp"
 
@@ -11,12 +11,12 @@ namespace waybill::brokers {
 namespace {
 
 /// For an offset that Waybill has not read up to, the record before it counts as the last one read.
-LogPlace place_at(std::int64_t offset) {
-  return offset > 0 ? LogPlace{offset, Landmark{offset - 1}} : LogPlace{offset};
+PartitionPosition position_from_bare_offset(std::int64_t offset) {
+  return offset > 0 ? PartitionPosition{offset, LastReadMessage{offset - 1}} : PartitionPosition{offset};
 }
 
 /// The next owner of the partition gets those messages again, or its fetches say what is wrong with the topic.
-bool is_harmless_to_commit(rd_kafka_resp_err_t code) {
+bool is_ignorable_commit_error(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS || code == RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION ||
          code == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID || code == RD_KAFKA_RESP_ERR__ASSIGNMENT_LOST ||
          code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
@@ -24,39 +24,39 @@ bool is_harmless_to_commit(rd_kafka_resp_err_t code) {
 
 }  // namespace
 
-PartitionList::PartitionList(const std::vector<PartitionName>& names, std::int64_t offset) {
-  for (const PartitionName& name : names) add(name, offset);
+PartitionList::PartitionList(const std::vector<TopicPartition>& names, std::int64_t offset) {
+  for (const TopicPartition& name : names) add(name, offset);
 }
 
-rd_kafka_topic_partition_t& PartitionList::add(const PartitionName& name, std::int64_t offset) {
+rd_kafka_topic_partition_t& PartitionList::add(const TopicPartition& name, std::int64_t offset) {
   auto& added = *rdkafka().rd_kafka_topic_partition_list_add(list_.get(), name.first.c_str(), name.second);
   added.offset = offset;
   return added;
 }
 
-PartitionPlaces GroupOffsets::committed(const std::vector<PartitionName>& names) const {
-  PartitionPlaces places;
+PositionsByPartition GroupOffsets::committed(const std::vector<TopicPartition>& names) const {
+  PositionsByPartition places;
   if (names.empty()) return places;
   const PartitionList list{names};
-  const auto code = api_.rd_kafka_committed(handle_, list.get(), whole_milliseconds(timeout_));
+  const auto code = api_.rd_kafka_committed(handle_, list.get(), ceil_milliseconds(timeout_));
   if (code == RD_KAFKA_RESP_ERR__TIMED_OUT)
     throw TransportError("the coordinator of group '" + group_ +
                          "' does not answer; a cluster with fewer brokers than its offsets.topic.replication.factor "
                          "has none");
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
     throw TransportError("can't read the offsets of group '" + group_ + "': " + api_.rd_kafka_err2str(code));
-  for (const auto& one : elements(list.get()->elems, list.get()->cnt)) {
-    if (one.err != RD_KAFKA_RESP_ERR_NO_ERROR && !is_harmless_to_commit(one.err))
+  for (const auto& one : c_array_span(list.get()->elems, list.get()->cnt)) {
+    if (one.err != RD_KAFKA_RESP_ERR_NO_ERROR && !is_ignorable_commit_error(one.err))
       throw TransportError("can't read the offsets of group '" + group_ + "': " + api_.rd_kafka_err2str(one.err));
     if (one.offset < 0) continue;
-    const auto own = LogPlace::parse({static_cast<const char*>(one.metadata), one.metadata_size});
-    places[{one.topic, one.partition}] = own && own->next == one.offset ? *own : place_at(one.offset);
+    const auto own = PartitionPosition::parse({static_cast<const char*>(one.metadata), one.metadata_size});
+    places[{one.topic, one.partition}] = own && own->next == one.offset ? *own : position_from_bare_offset(one.offset);
   }
   return places;
 }
 
-std::set<PartitionName> GroupOffsets::commit(const PartitionPlaces& places) const {
-  std::set<PartitionName> taken;
+std::set<TopicPartition> GroupOffsets::commit(const PositionsByPartition& places) const {
+  std::set<TopicPartition> taken;
   if (places.empty()) return taken;
   PartitionList list;
   for (const auto& [name, place] : places) {
@@ -68,31 +68,31 @@ std::set<PartitionName> GroupOffsets::commit(const PartitionPlaces& places) cons
   // Through a queue, because rd_kafka_commit() has no time limit.
   const KafkaOwned<rd_kafka_queue_t> queue{api_.rd_kafka_queue_new(handle_), api_.rd_kafka_queue_destroy};
   const auto require = [&](rd_kafka_resp_err_t code) {
-    if (code != RD_KAFKA_RESP_ERR_NO_ERROR && !is_harmless_to_commit(code))
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR && !is_ignorable_commit_error(code))
       throw TransportError("can't commit the offsets of group '" + group_ + "': " + api_.rd_kafka_err2str(code));
     return code == RD_KAFKA_RESP_ERR_NO_ERROR;
   };
   if (!require(api_.rd_kafka_commit_queue(handle_, list.get(), queue.get(), nullptr, nullptr))) return taken;
-  const KafkaOwned<rd_kafka_event_t> answer{api_.rd_kafka_queue_poll(queue.get(), whole_milliseconds(timeout_)),
+  const KafkaOwned<rd_kafka_event_t> answer{api_.rd_kafka_queue_poll(queue.get(), ceil_milliseconds(timeout_)),
                                             api_.rd_kafka_event_destroy};
   if (!require(answer ? api_.rd_kafka_event_error(answer.get()) : RD_KAFKA_RESP_ERR__TIMED_OUT)) return taken;
   if (const auto* results = api_.rd_kafka_event_topic_partition_list(answer.get()))
-    for (const auto& one : elements(results->elems, results->cnt))
+    for (const auto& one : c_array_span(results->elems, results->cnt))
       if (require(one.err)) taken.emplace(one.topic, one.partition);
   return taken;
 }
 
-PartitionPlaces GroupOffsets::start_or_end_positions(const std::vector<PartitionName>& names, bool ends) const {
-  PartitionPlaces places;
+PositionsByPartition GroupOffsets::start_or_end_positions(const std::vector<TopicPartition>& names, bool ends) const {
+  PositionsByPartition places;
   if (names.empty()) return places;
   const PartitionList list{names, ends ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING};
-  const auto code = api_.rd_kafka_offsets_for_times(handle_, list.get(), whole_milliseconds(timeout_));
+  const auto code = api_.rd_kafka_offsets_for_times(handle_, list.get(), ceil_milliseconds(timeout_));
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
     throw TransportError("can't find where topic '" + names.front().first +
                          "' begins and ends: " + api_.rd_kafka_err2str(code));
-  for (const auto& one : elements(list.get()->elems, list.get()->cnt))
+  for (const auto& one : c_array_span(list.get()->elems, list.get()->cnt))
     if (one.err == RD_KAFKA_RESP_ERR_NO_ERROR && one.offset >= 0)
-      places[{one.topic, one.partition}] = ends ? place_at(one.offset) : LogPlace{one.offset};
+      places[{one.topic, one.partition}] = ends ? position_from_bare_offset(one.offset) : PartitionPosition{one.offset};
   return places;
 }
 

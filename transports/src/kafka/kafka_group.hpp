@@ -14,17 +14,17 @@
 namespace waybill::brokers {
 
 /// Names a topic and one of its partitions.
-using PartitionName = std::pair<std::string, std::int32_t>;
-using PartitionPlaces = std::map<PartitionName, LogPlace>;
+using TopicPartition = std::pair<std::string, std::int32_t>;
+using PositionsByPartition = std::map<TopicPartition, PartitionPosition>;
 
 /// Owns a list of partitions in librdkafka's form.
 class PartitionList {
  public:
   PartitionList() = default;
-  explicit PartitionList(const std::vector<PartitionName>& names, std::int64_t offset = RD_KAFKA_OFFSET_INVALID);
+  explicit PartitionList(const std::vector<TopicPartition>& names, std::int64_t offset = RD_KAFKA_OFFSET_INVALID);
 
   /// The result is valid until the next one is added.
-  rd_kafka_topic_partition_t& add(const PartitionName& name, std::int64_t offset);
+  rd_kafka_topic_partition_t& add(const TopicPartition& name, std::int64_t offset);
   [[nodiscard]] rd_kafka_topic_partition_list_t* get() const { return list_.get(); }
 
  private:
@@ -40,11 +40,11 @@ class GroupOffsets {
       : handle_(handle), group_(std::move(group)), timeout_(timeout) {}
 
   /// Returns the committed place of each partition that has one.
-  [[nodiscard]] PartitionPlaces committed(const std::vector<PartitionName>& names) const;
+  [[nodiscard]] PositionsByPartition committed(const std::vector<TopicPartition>& names) const;
   /// Returns those that the group took. It takes none while it hands out its partitions anew.
-  [[nodiscard]] std::set<PartitionName> commit(const PartitionPlaces& places) const;
+  [[nodiscard]] std::set<TopicPartition> commit(const PositionsByPartition& places) const;
   /// Returns where these partitions, which must have a leader, begin or end now.
-  [[nodiscard]] PartitionPlaces start_or_end_positions(const std::vector<PartitionName>& names, bool ends) const;
+  [[nodiscard]] PositionsByPartition start_or_end_positions(const std::vector<TopicPartition>& names, bool ends) const;
 
  private:
   const KafkaApi& api_{rdkafka()};

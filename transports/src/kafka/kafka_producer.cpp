@@ -23,19 +23,20 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::chrono::milliseconds kBetweenLookUps{50};
-constexpr std::chrono::seconds kLongestCreation{5};
+constexpr std::chrono::milliseconds kTopicLookupInterval{50};
+constexpr std::chrono::seconds kMaxTopicCreationWait{5};
 /// A partition forgets a producer when that is idle for long, or with its records. This time is too short for either.
-constexpr std::chrono::seconds kSurelyRemembered{1};
-constexpr std::chrono::seconds kLastReports{1};  ///< It is waited out even if the caller has asked for a short wait.
-constexpr std::size_t kMostKnownKeys = 10'000;
+constexpr std::chrono::seconds kConfirmedKeyLifetime{1};
+constexpr std::chrono::seconds kFinalDeliveryReportsWait{
+    1};  ///< It is waited out even if the caller has asked for a short wait.
+constexpr std::size_t kMaxConfirmedKeys = 10'000;
 
 /// No topic's name has a space in it.
 std::string topic_and_key(std::string_view topic, std::string_view key) {
   return std::string{topic}.append(" ").append(key);
 }
 
-Receipt::Kind kind_of_report(rd_kafka_resp_err_t code) {
+Receipt::Kind receipt_kind_of_kafka_error(rd_kafka_resp_err_t code) {
   switch (code) {
     // The broker refuses a whole batch for one record, and also one that is only too large as a whole.
     case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
@@ -61,16 +62,16 @@ struct TopicHealth {
   rd_kafka_resp_err_t error{RD_KAFKA_RESP_ERR_NO_ERROR};
   std::int32_t partitions{0};
   std::map<std::int32_t, std::string> partition_errors{};  ///< The map says why each failing partition accepts nothing.
-  bool asked{false};                                       ///< The topic was looked up since the last collect().
-  Countdown creation{Duration{0}};                         ///< Until it is over, the broker may still be creating it.
-  bool is_new{true};                                       ///< It was never looked up.
+  bool was_just_looked_up{false};                          ///< The topic was looked up since the last collect().
+  Countdown creation_deadline{Duration{0}};                ///< Until it is over, the broker may still be creating it.
+  bool was_never_looked_up{true};                          ///< It was never looked up.
 
-  [[nodiscard]] bool takes_some() const {
+  [[nodiscard]] bool has_writable_partition() const {
     return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(partition_errors) < partitions;
   }
   [[nodiscard]] bool is_being_created() const {
     return (error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE) &&
-           !creation.over();
+           !creation_deadline.has_expired();
   }
 };
 
@@ -78,7 +79,7 @@ class KafkaProducer final : public IProducer, private KafkaClient {
  public:
   explicit KafkaProducer(const Settings& settings) : KafkaClient(settings) {
     auto conf = configuration(kafka_producer_properties(settings_));
-    api_.rd_kafka_conf_set_dr_msg_cb(conf.get(), on_report);
+    api_.rd_kafka_conf_set_dr_msg_cb(conf.get(), on_delivery_report);
     api_.rd_kafka_conf_set_throttle_cb(conf.get(), on_throttle);
     const std::string partitioner = property(conf.get(), "partitioner");
     if (partitioner.starts_with("consistent")) partition_of_ = api_.rd_kafka_msg_partitioner_consistent;
@@ -97,40 +98,42 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     // By itself the library asks for a new topic only at its next tick, up to a second later, and it remembers for
     // minutes that a topic was missing or forbidden.
     TopicHealth& health = topics_[message.topic];
-    if (health.is_new || (!health.asked && !why_unsendable(health, message).empty())) {
+    if (health.was_never_looked_up || (!health.was_just_looked_up && !why_unsendable(health, message).empty())) {
       if (hold() == Hold::quota) return awaiting_topic_.push_back({tag, &message});  // The broker would not answer.
-      look_up(message.topic, health);
+      refresh_topic_health(message.topic, health);
     }
     if (health.is_being_created()) return awaiting_topic_.push_back({tag, &message});
     if (const std::string reason = why_unsendable(health, message); !reason.empty())
-      return reports_.push_back({tag, health.takes_some() ? Receipt::Kind::no_partition : Receipt::Kind::no_topic,
-                                 "topic '" + message.topic + "': " + reason});
-    if (const auto code = produce(tag, message)) return refuse(tag, code, message.topic);
+      return ready_receipts_.push_back(
+          {tag, health.has_writable_partition() ? Receipt::Kind::no_partition : Receipt::Kind::no_topic,
+           "topic '" + message.topic + "': " + reason});
+    if (const auto code = produce(tag, message)) return add_failure_receipt(tag, code, message.topic);
     last_accepted_tag_ = tag;
   }
 
   [[nodiscard]] bool keeps_order_behind(const Message& sent) const override {
-    if (last_accepted_tag_ && is_pipelining_) tags_with_followers_.insert(*last_accepted_tag_);
-    return last_accepted_tag_ && !confirmed_keys_.empty() && !confirmed_keys_expiry_.over() &&
+    if (last_accepted_tag_ && is_pipelining_) tags_with_same_key_waiting_.insert(*last_accepted_tag_);
+    return last_accepted_tag_ && !confirmed_keys_.empty() && !confirmed_keys_expiry_.has_expired() &&
            confirmed_keys_.contains(topic_and_key(sent.topic, sent.key));
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    for (TopicHealth* health : std::exchange(queried_topics_, {})) health->asked = false;
-    if (!awaiting_topic_.empty() && next_topic_lookup_.over()) {
-      for (const Unconfirmed& one : std::exchange(awaiting_topic_, {})) send(one.tag, *one.message);
-      next_topic_lookup_ = Countdown{kBetweenLookUps};
+    for (TopicHealth* health : std::exchange(queried_topics_, {})) health->was_just_looked_up = false;
+    if (!awaiting_topic_.empty() && next_topic_lookup_.has_expired()) {
+      for (const UnconfirmedMessage& one : std::exchange(awaiting_topic_, {})) send(one.tag, *one.message);
+      next_topic_lookup_ = Countdown{kTopicLookupInterval};
     }
     // Flushing ends the lingering: what was sent since the last call goes at once, as one batch a partition. It waits
     // for all reports, so only briefly, or one slow partition would hold up the others.
-    const int moment = std::min(10, whole_milliseconds(wait));
+    const int moment = std::min(10, ceil_milliseconds(wait));
     api_.rd_kafka_flush(handle_, moment);
-    if (reports_.empty() && !awaiting_topic_.empty()) api_.rd_kafka_poll(handle_, moment);
+    if (ready_receipts_.empty() && !awaiting_topic_.empty()) api_.rd_kafka_poll(handle_, moment);
     const bool stopped = fatal_error() != RD_KAFKA_RESP_ERR_NO_ERROR;
-    if (stopped_at_gap()) collect_last_reports();
-    receipts.insert(receipts.end(), std::move_iterator{reports_.begin()}, std::move_iterator{reports_.end()});
-    reports_.clear();
-    if (stopped) require_alive();
+    if (has_gapless_guarantee_error()) collect_last_reports();
+    receipts.insert(receipts.end(), std::move_iterator{ready_receipts_.begin()},
+                    std::move_iterator{ready_receipts_.end()});
+    ready_receipts_.clear();
+    if (stopped) throw_if_fatally_failed();
   }
 
   [[nodiscard]] std::string trouble() const override {
@@ -138,29 +141,31 @@ class KafkaProducer final : public IProducer, private KafkaClient {
                                           : last_connection_error_;
   }
 
-  [[nodiscard]] Hold hold() const override { return throttle_pause_.over() ? Hold::none : Hold::quota; }
+  [[nodiscard]] Hold hold() const override { return throttle_pause_.has_expired() ? Hold::none : Hold::quota; }
 
  private:
   [[nodiscard]] rd_kafka_resp_err_t fatal_error() const { return api_.rd_kafka_fatal_error(handle_, nullptr, 0); }
-  [[nodiscard]] bool stopped_at_gap() const { return fatal_error() == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE; }
+  [[nodiscard]] bool has_gapless_guarantee_error() const {
+    return fatal_error() == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE;
+  }
 
   /// Waits for the requests that are under way, so that a refusal in one partition repeats nothing in the others.
   /// Records that come back to the library's queue would stay there without a report.
   void collect_last_reports() {
-    for (const Unconfirmed& one : std::exchange(awaiting_topic_, {}))
-      reports_.push_back({one.tag, Receipt::Kind::again});
-    for (const Countdown time{std::min<Duration>(settings_.timeout, kLastReports)}; !time.over();) {
+    for (const UnconfirmedMessage& one : std::exchange(awaiting_topic_, {}))
+      ready_receipts_.push_back({one.tag, Receipt::Kind::again});
+    for (const Countdown time{std::min<Duration>(settings_.timeout, kFinalDeliveryReportsWait)}; !time.has_expired();) {
       api_.rd_kafka_purge(handle_, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING);
       if (api_.rd_kafka_flush(handle_, 10) == RD_KAFKA_RESP_ERR_NO_ERROR) return;
     }
   }
 
-  void remember_key(const rd_kafka_message_t& confirmed) {
-    if (confirmed_keys_expiry_.over()) {
+  void remember_confirmed_key(const rd_kafka_message_t& confirmed) {
+    if (confirmed_keys_expiry_.has_expired()) {
       confirmed_keys_.clear();
-      confirmed_keys_expiry_ = Countdown{kSurelyRemembered};
+      confirmed_keys_expiry_ = Countdown{kConfirmedKeyLifetime};
     }
-    if (confirmed.key_len > 0 && confirmed_keys_.size() < kMostKnownKeys)
+    if (confirmed.key_len > 0 && confirmed_keys_.size() < kMaxConfirmedKeys)
       confirmed_keys_.insert(topic_and_key(api_.rd_kafka_topic_name(confirmed.rkt),
                                            {static_cast<const char*>(confirmed.key), confirmed.key_len}));
   }
@@ -169,34 +174,37 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   [[nodiscard]] std::string why_unsendable(const TopicHealth& health, const Message& message) const {
     if (health.error != RD_KAFKA_RESP_ERR_NO_ERROR) return api_.rd_kafka_err2str(health.error);
     if (health.partition_errors.empty()) return {};
-    if (message.key.empty()) return health.takes_some() ? "" : health.partition_errors.begin()->second;
+    if (message.key.empty()) return health.has_writable_partition() ? "" : health.partition_errors.begin()->second;
     const auto found = health.partition_errors.find(
         partition_of_(nullptr, message.key.data(), message.key.size(), health.partitions, nullptr, nullptr));
     return found == health.partition_errors.end() ? "" : found->second;
   }
 
-  void look_up(const std::string& name, TopicHealth& health) {
-    const bool is_new = health.is_new;
-    health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, .asked = true, .creation = health.creation, .is_new = false};
+  void refresh_topic_health(const std::string& name, TopicHealth& health) {
+    const bool was_never_looked_up = health.was_never_looked_up;
+    health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION,
+              .was_just_looked_up = true,
+              .creation_deadline = health.creation_deadline,
+              .was_never_looked_up = false};
     queried_topics_.push_back(&health);
     const auto handle = topic_named(name);
     if (!handle) return;
     const auto cluster = metadata(handle.get());
-    for (const auto& topic : elements(cluster->topics, cluster->topic_cnt)) {
+    for (const auto& topic : c_array_span(cluster->topics, cluster->topic_cnt)) {
       health.error = topic.err;
       health.partitions = topic.partition_cnt;
       find_failing_partitions(topic, health);
     }
-    if (!is_new || health.error == RD_KAFKA_RESP_ERR_NO_ERROR) return;
+    if (!was_never_looked_up || health.error == RD_KAFKA_RESP_ERR_NO_ERROR) return;
     // A broker that creates topics on demand answers the first request as if it did not.
-    health.creation = Countdown{std::min<Duration>(settings_.timeout / 2, kLongestCreation)};
+    health.creation_deadline = Countdown{std::min<Duration>(settings_.timeout / 2, kMaxTopicCreationWait)};
     if (health.is_being_created() && !may_create_topics(cluster->orig_broker_id))
-      health.creation = Countdown{Duration{0}};
+      health.creation_deadline = Countdown{Duration{0}};
   }
 
   void find_failing_partitions(const rd_kafka_metadata_topic& topic, TopicHealth& health) {
     std::optional<int> needed;
-    for (const auto& partition : elements(topic.partitions, topic.partition_cnt)) {
+    for (const auto& partition : c_array_span(topic.partitions, topic.partition_cnt)) {
       const std::string which = "partition " + std::to_string(partition.id);
       if (partition.leader < 0) health.partition_errors[partition.id] = which + " has no leader";
       if (partition.leader < 0 || partition.isr_cnt >= partition.replica_cnt) continue;
@@ -212,10 +220,10 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   bool may_create_topics(std::int32_t broker) {
-    if (!creates_topics_)
-      creates_topics_ = broker < 0 || cluster_setting(RD_KAFKA_RESOURCE_BROKER, std::to_string(broker),
-                                                      "auto.create.topics.enable") != "false";
-    return *creates_topics_;
+    if (!broker_auto_creates_topics_)
+      broker_auto_creates_topics_ = broker < 0 || cluster_setting(RD_KAFKA_RESOURCE_BROKER, std::to_string(broker),
+                                                                  "auto.create.topics.enable") != "false";
+    return *broker_auto_creates_topics_;
   }
 
   rd_kafka_resp_err_t produce(std::size_t tag, const Message& message) {
@@ -234,32 +242,33 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     return code;
   }
 
-  void refuse(std::size_t tag, rd_kafka_resp_err_t code, const std::string& topic) {
+  void add_failure_receipt(std::size_t tag, rd_kafka_resp_err_t code, const std::string& topic) {
     // These follow a fatal error. If that is a gap, the records that made it tell why; otherwise collect() throws it.
     if (code == RD_KAFKA_RESP_ERR__FATAL || code == RD_KAFKA_RESP_ERR__PURGE_QUEUE) {
-      if (stopped_at_gap()) reports_.push_back({tag, Receipt::Kind::again});
+      if (has_gapless_guarantee_error()) ready_receipts_.push_back({tag, Receipt::Kind::again});
       return;
     }
     if (code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC || code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION)
       code = RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
-    Receipt::Kind kind = kind_of_report(code);
+    Receipt::Kind kind = receipt_kind_of_kafka_error(code);
     if (kind == Receipt::Kind::no_topic) {
       TopicHealth& health = topics_[topic];
       health.error = code;
       if (health.is_being_created()) kind = Receipt::Kind::again;  // not every broker has heard of it yet
     }
-    reports_.push_back({tag, kind, "topic '" + topic + "': " + api_.rd_kafka_err2str(code)});
+    ready_receipts_.push_back({tag, kind, "topic '" + topic + "': " + api_.rd_kafka_err2str(code)});
   }
 
-  static void on_report(rd_kafka_t* /*handle*/, const rd_kafka_message_t* report, void* opaque) {
+  static void on_delivery_report(rd_kafka_t* /*handle*/, const rd_kafka_message_t* report, void* opaque) {
     auto& self = static_cast<KafkaProducer&>(*static_cast<KafkaClient*>(opaque));
     const auto tag = reinterpret_cast<std::size_t>(report->_private);
-    const bool is_followed = !self.tags_with_followers_.empty() && self.tags_with_followers_.erase(tag) != 0;
+    const bool is_followed =
+        !self.tags_with_same_key_waiting_.empty() && self.tags_with_same_key_waiting_.erase(tag) != 0;
     if (report->err != RD_KAFKA_RESP_ERR_NO_ERROR)
-      return self.refuse(tag, report->err, self.api_.rd_kafka_topic_name(report->rkt));
+      return self.add_failure_receipt(tag, report->err, self.api_.rd_kafka_topic_name(report->rkt));
     self.last_connection_error_.clear();
-    self.reports_.push_back({tag});
-    if (is_followed) self.remember_key(*report);
+    self.ready_receipts_.push_back({tag});
+    if (is_followed) self.remember_confirmed_key(*report);
   }
 
   /// A broker enforces a quota by reading nothing from the connection for the time that its last answer has named.
@@ -272,17 +281,17 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   /// Debezium, too, sends a payload that is NULL as a record without a value.
   bool sends_tombstones_{settings_.options.boolean("tombstones") || settings_.options.text("mode") == "debezium"};
   decltype(KafkaApi::rd_kafka_msg_partitioner_murmur2) partition_of_{api_.rd_kafka_msg_partitioner_murmur2};
-  std::vector<Receipt> reports_;
+  std::vector<Receipt> ready_receipts_;
   std::map<std::string, TopicHealth> topics_;
   std::vector<TopicHealth*> queried_topics_;
-  std::optional<bool> creates_topics_;       ///< The flag is also true if the broker does not say.
-  std::vector<Unconfirmed> awaiting_topic_;  ///< These wait until their topic is created, or can be looked up.
+  std::optional<bool> broker_auto_creates_topics_;  ///< The flag is also true if the broker does not say.
+  std::vector<UnconfirmedMessage> awaiting_topic_;  ///< These wait until their topic is created, or can be looked up.
   Countdown next_topic_lookup_{Duration{0}};
   Countdown throttle_pause_{Duration{0}};
   bool is_pipelining_{false};
   std::optional<std::size_t> last_accepted_tag_;  ///< The tag of the last send(), if the library has taken its message.
   /// The tags of the messages behind which another of their key has waited. Only those keys are worth remembering.
-  mutable std::unordered_set<std::size_t> tags_with_followers_;
+  mutable std::unordered_set<std::size_t> tags_with_same_key_waiting_;
   std::unordered_set<std::string> confirmed_keys_;  ///< Their partitions have confirmed a record of this producer.
   Countdown confirmed_keys_expiry_{Duration{0}};    ///< When it is over, they count no longer.
 };

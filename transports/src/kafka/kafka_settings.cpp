@@ -13,9 +13,9 @@ namespace waybill::brokers {
 namespace {
 
 struct GuardedProperty {
-  std::string_view names;      ///< globs, aliases included
-  std::string_view tolerated;  ///< globs of the values that do no harm
-  std::string_view cause;
+  std::string_view name_globs;           ///< globs, aliases included
+  std::string_view allowed_value_globs;  ///< globs of the values that do no harm
+  std::string_view refusal_reason;
 };
 
 constexpr std::array<GuardedProperty, 25> kGuardedProperties{{
@@ -52,19 +52,19 @@ constexpr std::array<GuardedProperty, 25> kGuardedProperties{{
     {"debug log.queue", "", "the library's log is not written, because it may hold secrets"},
 }};
 
-bool is_among(std::string_view word, std::string_view globs) {
+bool matches_any_glob(std::string_view word, std::string_view globs) {
   while (!globs.empty())
     if (glob_match(detail::cut_word(globs), word)) return true;
   return false;
 }
 
 /// Returns why the setting is refused, or "" if it may be passed on.
-std::string_view objection_to(std::string_view name, std::string_view value, const Settings& settings) {
+std::string_view property_refusal_reason(std::string_view name, std::string_view value, const Settings& settings) {
   // The library takes a topic's setting with this prefix too.
   const std::string_view bare = name.starts_with("topic.") ? name.substr(6) : name;
   for (const GuardedProperty& guarded : kGuardedProperties)
-    if (is_among(name, guarded.names) || is_among(bare, guarded.names))
-      return is_among(value, guarded.tolerated) ? "" : guarded.cause;
+    if (matches_any_glob(name, guarded.name_globs) || matches_any_glob(bare, guarded.name_globs))
+      return matches_any_glob(value, guarded.allowed_value_globs) ? "" : guarded.refusal_reason;
   if (name == "ssl.ca.pem" && !settings.tls.ca_file.empty()) return "it would be trusted beside ca_file";
   return name.starts_with("ssl.") && !settings.tls.on ? "it needs TLS; add tls=yes" : "";
 }
@@ -82,8 +82,8 @@ void read_properties(const std::string& text, bool of_file, const Settings& sett
     if (name.empty() || value.empty() ||
         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._") != std::string::npos)
       throw ConfigError(option + (of_file ? ": line " : ": setting ") + std::to_string(number) + " is not NAME=VALUE");
-    std::string_view objection = objection_to(name, value, settings);
-    if (objection.empty() && !of_file && is_among(name, "*password* *secret* ssl.key.pem"))
+    std::string_view objection = property_refusal_reason(name, value, settings);
+    if (objection.empty() && !of_file && matches_any_glob(name, "*password* *secret* ssl.key.pem"))
       objection = "the URL is shown in logs; put it into a librdkafka_file";
     if (!objection.empty()) throw ConfigError(option + ": " + name + " is refused: " + std::string{objection});
     properties.emplace_back(name, value);
@@ -92,7 +92,7 @@ void read_properties(const std::string& text, bool of_file, const Settings& sett
 
 }  // namespace
 
-KafkaProperties passed_properties(const Settings& settings) {
+KafkaProperties user_librdkafka_properties(const Settings& settings) {
   KafkaProperties properties;
   if (const std::string& file = settings.options.text("librdkafka_file"); !file.empty())
     read_properties(read_text_file(file, "librdkafka_file"), true, settings, properties);

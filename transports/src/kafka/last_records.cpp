@@ -34,14 +34,14 @@ class TailReader final : private KafkaClient {
     std::multimap<std::int64_t, Message> by_time;
     std::map<Partition, int> counts;
     std::set<Partition> unread = started_partitions_;
-    for (const Countdown time{settings_.timeout}; !unread.empty() && !time.over();) {
+    for (const Countdown time{settings_.timeout}; !unread.empty() && !time.has_expired();) {
       const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 20),
                                                   api_.rd_kafka_message_destroy};
       if (!record) continue;
       const Partition partition{record->rkt, record->partition};
       const bool is_record = record->err == RD_KAFKA_RESP_ERR_NO_ERROR;
       if (is_record && unread.contains(partition))
-        by_time.emplace(api_.rd_kafka_message_timestamp(record.get(), nullptr), content_of(*record));
+        by_time.emplace(api_.rd_kafka_message_timestamp(record.get(), nullptr), message_from_record(*record));
       if (!is_record || ++counts[partition] >= kRecordsPerPartition) unread.erase(partition);
     }
     std::vector<Message> records;
@@ -54,19 +54,19 @@ class TailReader final : private KafkaClient {
   using Partition = std::pair<rd_kafka_topic_t*, std::int32_t>;
   /// The very last offset may be a tombstone, or the marker of a transaction.
   static constexpr int kRecordsPerPartition = 3;
-  static constexpr std::size_t kMostPartitions = 200;
+  static constexpr std::size_t kMaxPartitionsSampled = 200;
 
   // Starts reading the topics that match. It lists all topics, because asking for one by name could create it.
   void start(const std::string& glob) {
     const rd_kafka_metadata_t* answer = nullptr;
-    const auto code = api_.rd_kafka_metadata(handle_, 1, nullptr, &answer, whole_milliseconds(settings_.timeout));
+    const auto code = api_.rd_kafka_metadata(handle_, 1, nullptr, &answer, ceil_milliseconds(settings_.timeout));
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR) throw TransportError(api_.rd_kafka_err2str(code));
     const Metadata cluster{answer, api_.rd_kafka_metadata_destroy};
-    for (const auto& found : elements(cluster->topics, cluster->topic_cnt)) {
+    for (const auto& found : c_array_span(cluster->topics, cluster->topic_cnt)) {
       if (!glob_match(glob, found.topic) || found.topic[0] == '_') continue;
       rd_kafka_topic_t* topic = topics_.emplace_back(topic_named(found.topic)).get();
-      for (const auto& partition : elements(found.partitions, found.partition_cnt))
-        if (topic != nullptr && started_partitions_.size() < kMostPartitions &&
+      for (const auto& partition : c_array_span(found.partitions, found.partition_cnt))
+        if (topic != nullptr && started_partitions_.size() < kMaxPartitionsSampled &&
             api_.rd_kafka_consume_start_queue(topic, partition.id, RD_KAFKA_OFFSET_TAIL(kRecordsPerPartition),
                                               queue_.get()) == 0)
           started_partitions_.emplace(topic, partition.id);

@@ -9,73 +9,75 @@
 namespace waybill::brokers {
 
 std::int64_t PartitionReader::begin() {
-  const bool recognizable = acknowledged_position_.landmark && !acknowledged_position_.landmark->position.empty();
-  from_oldest_ =
-      out_of_range_offset_ || acknowledged_position_.next == LogPlace::kOldest || !(committed_ || recognizable);
+  const bool recognizable = acknowledged_position_.last_read && !acknowledged_position_.last_read->position.empty();
+  fetches_from_oldest_ = out_of_range_offset_ || acknowledged_position_.next == PartitionPosition::kOldestOffset ||
+                         !(group_has_offset_ || recognizable);
   state_ = State::starting;
   at_end = false;
-  if (from_oldest_) return LogPlace::kOldest;
-  return acknowledged_position_.landmark ? acknowledged_position_.landmark->offset : acknowledged_position_.next;
+  if (fetches_from_oldest_) return PartitionPosition::kOldestOffset;
+  return acknowledged_position_.last_read ? acknowledged_position_.last_read->offset : acknowledged_position_.next;
 }
 
-void PartitionReader::out_of_range(std::int64_t offset) {
+void PartitionReader::note_offset_out_of_range(std::int64_t offset) {
   out_of_range_offset_ = offset;
   state_ = State::stopped;
 }
 
-std::optional<Loss> PartitionReader::first_answer(std::int64_t offset, std::string_view position,
-                                                  const LogStart& log_start) {
+std::optional<Loss> PartitionReader::verify_first_fetch(std::int64_t offset, std::string_view position,
+                                                        const LogStart& log_start) {
   state_ = State::reading;
   needs_commit_ = true;
-  if (from_oldest_) return check_oldest_record(offset, log_start);
-  return acknowledged_position_.landmark ? check_landmark(*acknowledged_position_.landmark, offset, position)
-                                         : std::nullopt;
+  if (fetches_from_oldest_) return check_oldest_record(offset, log_start);
+  return acknowledged_position_.last_read
+             ? verify_last_read_message(*acknowledged_position_.last_read, offset, position)
+             : std::nullopt;
 }
 
 std::optional<Loss> PartitionReader::check_oldest_record(std::int64_t offset, const LogStart& log_start) {
   // Aborted and compacted records may lie between the log's start and the first one that can be read.
-  const bool has_gap = acknowledged_position_.next != LogPlace::kOldest && offset > acknowledged_position_.next;
+  const bool has_gap =
+      acknowledged_position_.next != PartitionPosition::kOldestOffset && offset > acknowledged_position_.next;
   const std::int64_t start = has_gap ? std::min(offset, log_start().value_or(offset)) : offset;
   const std::int64_t next = std::exchange(acknowledged_position_, {offset}).next;
   // An offset that is out of range, though the log begins before it, lies beyond its end.
   const bool shorter = out_of_range_offset_ && start <= *out_of_range_offset_;
   out_of_range_offset_.reset();
-  if (next == LogPlace::kOldest) return std::nullopt;
-  if (shorter || (!committed_ && start < next)) return loss_of_topic(topic_);
+  if (next == PartitionPosition::kOldestOffset) return std::nullopt;
+  if (shorter || (!group_has_offset_ && start < next)) return loss_to_recreated_topic(topic_);
   if (start > next) return loss_to_retention(name(), next, start);
   acknowledged_position_.next = next;  // only the last-read record is gone
   return std::nullopt;
 }
 
-std::optional<Loss> PartitionReader::check_landmark(Landmark& landmark, std::int64_t offset,
-                                                    std::string_view position) {
-  if (offset > landmark.offset) {  // compaction has removed it, or it is the marker of a transaction
-    acknowledged_position_.landmark.reset();
-    if (!committed_) state_ = State::stopped;
+std::optional<Loss> PartitionReader::verify_last_read_message(LastReadMessage& last_read, std::int64_t offset,
+                                                              std::string_view position) {
+  if (offset > last_read.offset) {  // compaction has removed it, or it is the marker of a transaction
+    acknowledged_position_.last_read.reset();
+    if (!group_has_offset_) state_ = State::stopped;
     return std::nullopt;
   }
-  if (!position.empty() && (landmark.position.empty() || landmark.position == position)) {
-    landmark.position = position;
+  if (!position.empty() && (last_read.position.empty() || last_read.position == position)) {
+    last_read.position = position;
     return std::nullopt;
   }
   acknowledged_position_ = {};
   state_ = State::stopped;
-  return loss_of_topic(topic_);
+  return loss_to_recreated_topic(topic_);
 }
 
-void PartitionReader::advance(LogPlace place) {
+void PartitionReader::advance(PartitionPosition place) {
   acknowledged_position_ = std::move(place);
   needs_commit_ = true;
 }
 
 void PartitionReader::note_offset_gone() {
-  committed_ = false;
+  group_has_offset_ = false;
   state_ = State::stopped;
 }
 
 // A position that is not verified yet must not be committed, since a later reader trusts the group's offsets.
 bool PartitionReader::take_needs_commit() {
-  return (state_ == State::reading || committed_) && std::exchange(needs_commit_, false);
+  return (state_ == State::reading || group_has_offset_) && std::exchange(needs_commit_, false);
 }
 
 std::string PartitionReader::name() const {

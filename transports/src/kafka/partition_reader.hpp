@@ -24,33 +24,33 @@ class PartitionReader {
     reading,
   };
 
-  PartitionReader(std::string topic, std::int32_t number, LogPlace place, bool committed)
+  PartitionReader(std::string topic, std::int32_t number, PartitionPosition place, bool committed)
       : topic_(std::move(topic)),
         partition_number_(number),
         acknowledged_position_(std::move(place)),
-        committed_(committed) {}
+        group_has_offset_(committed) {}
 
-  /// Returns the offset to fetch from, or LogPlace::kOldest.
+  /// Returns the offset to fetch from, or PartitionPosition::kOldest.
   [[nodiscard]] std::int64_t begin();
   /// Notes that the broker has no such offset.
-  void out_of_range(std::int64_t offset);
+  void note_offset_out_of_range(std::int64_t offset);
   void fail() { state_ = State::failed; }
   /// Returns the lowest offset that the broker still has, if it tells.
   using LogStart = std::function<std::optional<std::int64_t>()>;
   /// Takes the first record while starting. Without a `position`, `offset` is the end of the log.
-  [[nodiscard]] std::optional<Loss> first_answer(std::int64_t offset, std::string_view position,
-                                                 const LogStart& log_start);
-  void advance(LogPlace place);
+  [[nodiscard]] std::optional<Loss> verify_first_fetch(std::int64_t offset, std::string_view position,
+                                                       const LogStart& log_start);
+  void advance(PartitionPosition place);
 
   /// Notes that the group has committed the place.
-  void confirm_commit() { committed_ = true; }
+  void confirm_commit() { group_has_offset_ = true; }
   /// Notes that the group's offset is gone, as happens when a topic is deleted.
   void note_offset_gone();
 
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool is_starting_or_reading() const { return state_ == State::starting || state_ == State::reading; }
-  [[nodiscard]] const LogPlace& place() const { return acknowledged_position_; }
-  [[nodiscard]] bool committed() const { return committed_; }
+  [[nodiscard]] const PartitionPosition& place() const { return acknowledged_position_; }
+  [[nodiscard]] bool committed() const { return group_has_offset_; }
   /// Returns true, once for each, if there is a place that the group does not know yet.
   [[nodiscard]] bool take_needs_commit();
   /// Returns a name such as `topic 'orders', partition 0`.
@@ -61,14 +61,15 @@ class PartitionReader {
 
  private:
   [[nodiscard]] std::optional<Loss> check_oldest_record(std::int64_t offset, const LogStart& log_start);
-  [[nodiscard]] std::optional<Loss> check_landmark(Landmark& landmark, std::int64_t offset, std::string_view position);
+  [[nodiscard]] std::optional<Loss> verify_last_read_message(LastReadMessage& last_read, std::int64_t offset,
+                                                             std::string_view position);
 
   std::string topic_;
   std::int32_t partition_number_;
-  LogPlace acknowledged_position_;  ///< The place follows the last acknowledged message.
-  bool committed_;                  ///< The group has an offset, so the topic was not deleted since.
+  PartitionPosition acknowledged_position_;  ///< The place follows the last acknowledged message.
+  bool group_has_offset_;                    ///< The group has an offset, so the topic was not deleted since.
   State state_{State::stopped};
-  bool from_oldest_{false};
+  bool fetches_from_oldest_{false};
   bool needs_commit_{false};
   std::optional<std::int64_t> out_of_range_offset_{};  ///< This offset was out of range.
 };

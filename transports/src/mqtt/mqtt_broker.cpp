@@ -13,8 +13,8 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr OptionSpec kMqttVersion{"version", OptionType::choice, "5",
-                                  "the MQTT version; 3.1.1 has no headers and no reason codes", "5|3.1.1"};
+constexpr OptionSpec kMqttVersionOption{"version", OptionType::choice, "5",
+                                        "the MQTT version; 3.1.1 has no headers and no reason codes", "5|3.1.1"};
 constexpr std::array<OptionSpec, 5> kMqttProducerOptions{{
     {"client_id", OptionType::text, "",
      "the MQTT client id; empty: the broker assigns an id. A route with a fixed id can have only one worker"},
@@ -25,16 +25,16 @@ constexpr std::array<OptionSpec, 5> kMqttProducerOptions{{
     {"max_packet", OptionType::bytes, "0",
      "the largest packet that the broker accepts; a larger event is dead at once. 0: the limit that an MQTT 5 broker "
      "announces"},
-    kMqttVersion,
+    kMqttVersionOption,
 }};
 constexpr std::array<OptionSpec, 2> kMqttConsumerOptions{{
     {"client_id", OptionType::text, "",
      "the client id, which names the session that the broker keeps; by default it is derived from the store and the "
      "topic filter"},
-    kMqttVersion,
+    kMqttVersionOption,
 }};
 
-bool is_packet_error(int code) {
+bool reason_code_blames_packet(int code) {
   return code == MQTT_RC_PACKET_TOO_LARGE || code == MQTT_RC_TOPIC_NAME_INVALID ||
          code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_MALFORMED_PACKET;
 }
@@ -52,26 +52,26 @@ std::size_t mqtt_packet_bytes(const Message& message, bool with_properties) {
 class TopicAliases {
  public:
   struct Alias {
-    std::uint16_t number{0};  ///< 0: the topic has none.
-    bool is_known{false};     ///< A broker need not remember the alias of a message that it has refused.
+    std::uint16_t number{0};   ///< 0: the topic has none.
+    bool is_confirmed{false};  ///< A broker need not remember the alias of a message that it has refused.
   };
-  static constexpr std::size_t kBytes = 3;  ///< in a packet
+  static constexpr std::size_t kAliasPropertyBytes = 3;  ///< in a packet
 
-  explicit TopicAliases(std::uint16_t most) : max_aliases_(std::min<std::size_t>(most, kMostKept)) {}
+  explicit TopicAliases(std::uint16_t most) : max_aliases_(std::min<std::size_t>(most, kMaxAliases)) {}
 
-  [[nodiscard]] Alias of(const std::string& topic) {
+  [[nodiscard]] Alias find_or_assign(const std::string& topic) {
     if (const auto found = aliases_.find(topic); found != aliases_.end()) return found->second;
-    if (aliases_.size() == max_aliases_ || topic.size() <= kBytes) return {};
+    if (aliases_.size() == max_aliases_ || topic.size() <= kAliasPropertyBytes) return {};
     const Alias alias{static_cast<std::uint16_t>(aliases_.size() + 1)};
     aliases_.emplace(topic, alias);
     return alias;
   }
   void confirm(const std::string& topic) {
-    if (const auto found = aliases_.find(topic); found != aliases_.end()) found->second.is_known = true;
+    if (const auto found = aliases_.find(topic); found != aliases_.end()) found->second.is_confirmed = true;
   }
 
  private:
-  static constexpr std::size_t kMostKept = 256;
+  static constexpr std::size_t kMaxAliases = 256;
 
   std::size_t max_aliases_;
   std::unordered_map<std::string, Alias> aliases_;
@@ -85,21 +85,23 @@ class MqttProducer final : public IProducer {
         retain_(settings.options.boolean("retain")),
         needs_subscriber_(settings.options.text("no_subscriber") == "wait"),
         allows_system_topics_(settings.path.starts_with('$')),
-        max_packet_bytes_(session_.received().largest_packet),
-        aliases_(settings.options.text("mode") == "minimal" ? session_.received().most_aliases : std::uint16_t{0}) {
+        max_packet_bytes_(session_.received().max_packet_size),
+        aliases_(settings.options.text("mode") == "minimal" ? session_.received().topic_alias_maximum
+                                                            : std::uint16_t{0}) {
     if (const std::uint64_t given = settings.options.bytes("max_packet"); given != 0)
       max_packet_bytes_ = std::min(max_packet_bytes_, given);
   }
   ~MqttProducer() override {
-    if (pending_.empty()) session_.leave();
+    if (pending_.empty()) session_.send_disconnect();
   }
 
   void send(std::size_t tag, const Message& message) override {
     const auto refuse = [&](std::string why) {
       rejection_receipts_.push_back({tag, Receipt::Kind::rejected, std::move(why)});
     };
-    const TopicAliases::Alias alias = aliases_.of(message.topic);
-    if (mqtt_packet_bytes(message, !is_mqtt_3_) + (alias.number != 0 ? TopicAliases::kBytes : 0) > max_packet_bytes_)
+    const TopicAliases::Alias alias = aliases_.find_or_assign(message.topic);
+    if (mqtt_packet_bytes(message, !is_mqtt_3_) + (alias.number != 0 ? TopicAliases::kAliasPropertyBytes : 0) >
+        max_packet_bytes_)
       return refuse("the message is too large: it takes " + std::to_string(max_packet_bytes_) + " bytes at most");
     if (message.topic.starts_with('$') && !allows_system_topics_)
       return refuse("topics that begin with $ are the broker's");
@@ -107,14 +109,14 @@ class MqttProducer final : public IProducer {
     if (!is_mqtt_3_ && !put_properties(message, properties))
       return refuse("an attribute has a control character or 64 KiB; mode=structured can carry it");
     if (alias.number != 0)
-      session_.require(api_.mosquitto_property_add_int16(&properties.list, MQTT_PROP_TOPIC_ALIAS, alias.number));
-    const char* topic = alias.is_known ? nullptr : message.topic.c_str();
+      session_.throw_on_error(api_.mosquitto_property_add_int16(&properties.list, MQTT_PROP_TOPIC_ALIAS, alias.number));
+    const char* topic = alias.is_confirmed ? nullptr : message.topic.c_str();
     int id = 0;
     const int status = api_.mosquitto_publish_v5(session_.handle(), &id, topic, static_cast<int>(message.body.size()),
                                                  message.body.data(), 1, retain_, properties.list);
     if (status == MOSQ_ERR_INVAL || status == MOSQ_ERR_MALFORMED_UTF8)
       return refuse("'" + message.topic + "' is not a topic: it has +, # or a control character");
-    session_.require(status);
+    session_.throw_on_error(status);
     pending_[id] = {tag, &message};
   }
 
@@ -126,15 +128,15 @@ class MqttProducer final : public IProducer {
     try {
       session_.poll_once(wait);
     } catch (const TransportError& error) {
-      take_pubacks(receipts);
-      if (is_packet_error(session_.received().disconnect))
+      pubacks_to_receipts(receipts);
+      if (reason_code_blames_packet(session_.received().disconnect_reason_code))
         for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
       if (!is_mqtt_3_ || pending_.empty()) throw;
       throw TransportError(std::string{error.what()} +
                            "; MQTT 3.1.1 gives no reason, but brokers hang up at a forbidden topic and at a message "
                            "that is too large, which max_packet would set aside");
     }
-    take_pubacks(receipts);
+    pubacks_to_receipts(receipts);
   }
 
  private:
@@ -152,14 +154,14 @@ class MqttProducer final : public IProducer {
            0;
   }
 
-  void take_pubacks(std::vector<Receipt>& receipts) {
+  void pubacks_to_receipts(std::vector<Receipt>& receipts) {
     for (const auto& [id, code] : session_.received().pubacks) {
       const auto sent = pending_.extract(id);
       if (sent.empty()) continue;
       Receipt& receipt = receipts.emplace_back(Receipt{sent.mapped().tag});
       if (code < MQTT_RC_UNSPECIFIED) aliases_.confirm(sent.mapped().message->topic);
       if (code == MQTT_RC_SUCCESS || (code == MQTT_RC_NO_MATCHING_SUBSCRIBERS && !needs_subscriber_)) continue;
-      receipt.kind = is_packet_error(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;
+      receipt.kind = reason_code_blames_packet(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;
       receipt.reason = "topic '" + sent.mapped().message->topic + "': " + api_.mosquitto_reason_string(code);
     }
     session_.received().pubacks.clear();
@@ -173,7 +175,7 @@ class MqttProducer final : public IProducer {
   bool allows_system_topics_;
   std::uint64_t max_packet_bytes_;  ///< No packet may be larger.
   TopicAliases aliases_;
-  std::unordered_map<int, Unconfirmed> pending_;  ///< by packet identifier
+  std::unordered_map<int, UnconfirmedMessage> pending_;  ///< by packet identifier
   std::vector<Receipt> rejection_receipts_;
 };
 
@@ -207,7 +209,7 @@ const Broker& mqtt_broker() {
       .port = 1883,
       .tls_scheme = "mqtts",
       .tls_port = 8883,
-      .producer = {"[USER@]HOST:PORT/TOPIC", kMqttProducerOptions, connect_to_any<IProducer, MqttProducer>,
+      .producer = {"[USER@]HOST:PORT/TOPIC", kMqttProducerOptions, connect_to_any_host<IProducer, MqttProducer>,
                    check_mqtt_producer},
       .consumer = {"[USER@]HOST:PORT/FILTER", kMqttConsumerOptions, connect_mqtt_consumer, check_mqtt_consumer},
       .lacks_headers = speaks_mqtt_3,

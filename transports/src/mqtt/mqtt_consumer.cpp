@@ -11,9 +11,9 @@ namespace waybill::brokers {
 namespace {
 
 /// Earlier releases gave this client id to every consumer that named none.
-constexpr const char* kCommonClientId = "waybill";
+constexpr const char* kLegacySharedClientId = "waybill";
 
-bool mqtt_matches(std::string_view filter, const std::string& topic) {
+bool mqtt_filter_matches(std::string_view filter, const std::string& topic) {
   // These prefixes name a shared subscription, and are not part of the topic.
   for (int names = filter.starts_with("$share/") ? 2 : filter.starts_with("$queue/") ? 1 : 0; names > 0; --names)
     cut_word(filter, '/');
@@ -27,38 +27,38 @@ class MqttConsumer final : public IConsumer {
  public:
   MqttConsumer(const Settings& settings, const Host& host) : settings_(settings), host_(host) {
     if (settings.options.given("client_id"))
-      open(settings.options.text("client_id"));
+      connect_and_subscribe(settings.options.text("client_id"));
     else if (!settings.checkpoint.empty())
-      open(settings.checkpoint);
+      connect_and_subscribe(settings.checkpoint);
     else if (settings.reader.empty())
-      open(kCommonClientId);
+      connect_and_subscribe(kLegacySharedClientId);
     else
       choose_session();
-    if (id_ == kCommonClientId && !settings.options.given("client_id") && !settings.reader.empty()) {
-      checks_topics_ = true;
+    if (client_id_ == kLegacySharedClientId && !settings.options.given("client_id") && !settings.reader.empty()) {
+      must_check_topic_filter_ = true;
       warning_ =
           "this store goes on with the session 'waybill', which consumers without a client_id once shared; "
           "write client_id=waybill here, and give each other consumer a client_id of its own";
     }
   }
-  ~MqttConsumer() override { session_->leave(); }
+  ~MqttConsumer() override { session_->send_disconnect(); }
 
   std::vector<Message> receive(Duration wait) override {
     if (std::exchange(has_shown_warning_, true)) warning_.clear();
-    MqttSession::Received& received = session_->received();
+    MqttSession::ReceivedState& received = session_->received();
     const Countdown time{wait};
     while (received.messages.size() < settings_.in_flight && received.bytes < kMostReceived)
       if (!poll_once(received.messages.empty() ? time.left() : Duration{0})) break;
     require_subscription();
-    if (checks_topics_) require_messages_for_this_store(received.messages);
+    if (must_check_topic_filter_) require_messages_for_this_store(received.messages);
     if (received.messages.empty()) ping_if_due();
     received.bytes = 0;
-    unacknowledged_ids_ = std::exchange(received.ids, {});
+    unacknowledged_ids_ = std::exchange(received.packet_ids, {});
     return std::exchange(received.messages, {});
   }
 
   void acknowledge() override {
-    session_->received().unacknowledged = false;
+    session_->received().holds_back_pubacks = false;
     session_->flush();
   }
 
@@ -67,75 +67,76 @@ class MqttConsumer final : public IConsumer {
   }
 
   void keep_alive() override {
-    if (!next_ping_.over()) return;
+    if (!next_ping_.has_expired()) return;
     session_->ping();
-    next_ping_ = Countdown{std::min<Duration>(settings_.timeout, keep_alive_time() / 3)};
+    next_ping_ = Countdown{std::min<Duration>(settings_.timeout, keep_alive_interval() / 3)};
   }
 
   [[nodiscard]] bool ready() const override { return subscribed_; }
   [[nodiscard]] std::string trouble() const override { return warning_; }
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
-  [[nodiscard]] std::string checkpoint() const override { return subscribed_ ? id_ : ""; }
+  [[nodiscard]] std::string checkpoint() const override { return subscribed_ ? client_id_ : ""; }
 
  private:
-  [[nodiscard]] Duration keep_alive_time() const { return std::chrono::seconds{session_->received().keep_alive}; }
+  [[nodiscard]] Duration keep_alive_interval() const { return std::chrono::seconds{session_->received().keep_alive}; }
 
   // The consumer does not wait for the SUBACK: what the session has kept comes first.
-  void open(std::string id) {
-    id_ = std::move(id);
-    session_ = std::make_unique<MqttSession>(settings_, host_, Role::consumer, id_);
-    const bool is_known = settings_.checkpoint == id_;
+  void connect_and_subscribe(std::string id) {
+    client_id_ = std::move(id);
+    session_ = std::make_unique<MqttSession>(settings_, host_, Role::consumer, client_id_);
+    const bool is_known = settings_.checkpoint == client_id_;
     if (is_known && !session_->received().session_present)
-      losses_.push_back({std::nullopt, "filter '" + settings_.path + "': the broker has forgotten the session '" + id_ +
-                                           "', and with it what was published since"});
-    session_->received().has_retained = speaks_mqtt_3(settings_) && is_known && session_->received().session_present;
-    session_->require(libmosquitto().mosquitto_subscribe_v5(session_->handle(), nullptr, settings_.path.c_str(), 1,
-                                                            MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
+      losses_.push_back({std::nullopt, "filter '" + settings_.path + "': the broker has forgotten the session '" +
+                                           client_id_ + "', and with it what was published since"});
+    session_->received().skips_resent_retained =
+        speaks_mqtt_3(settings_) && is_known && session_->received().session_present;
+    session_->throw_on_error(libmosquitto().mosquitto_subscribe_v5(session_->handle(), nullptr, settings_.path.c_str(),
+                                                                   1, MQTT_SUB_OPT_SEND_RETAIN_NEW, nullptr));
     session_->flush();
   }
 
   /// Chooses the client id at a store's first contact. The store gets a session of its own, unless the session that
-  /// consumers share by default (kCommonClientId) holds messages for it.
+  /// consumers share by default (kLegacySharedClientId) holds messages for it.
   void choose_session() {
     // 23 letters and digits are what every broker must take.
-    const std::string own = kCommonClientId + fingerprint_of({settings_.reader, settings_.path});
-    const std::unique_ptr<MqttSession> common = find_common_session();
-    if (!common) return open(own);
+    const std::string own = kLegacySharedClientId + fingerprint_of({settings_.reader, settings_.path});
+    const std::unique_ptr<MqttSession> common = find_legacy_shared_session();
+    if (!common) return connect_and_subscribe(own);
     if (!holds_our_messages(*common) && try_subscribe_with_client_id(own)) {
       // What was published before that subscription has reached only the common session.
       if (!holds_our_messages(*common)) {
-        common->leave();
+        common->send_disconnect();
         warning_ = "the session 'waybill' had no messages for this filter, so this store has the client_id " + own +
                    "; if no consumer uses the old session, remove it, or the broker keeps messages for it";
         return;
       }
-      session_->leave(/*forget=*/true);
+      session_->send_disconnect(/*forget=*/true);
     }
-    common->leave();
-    open(kCommonClientId);
+    common->send_disconnect();
+    connect_and_subscribe(kLegacySharedClientId);
   }
 
   /// Only connecting shows whether the session exists, and that creates it. Earlier releases spoke only MQTT 5.
-  [[nodiscard]] std::unique_ptr<MqttSession> find_common_session() const {
+  [[nodiscard]] std::unique_ptr<MqttSession> find_legacy_shared_session() const {
     if (speaks_mqtt_3(settings_)) return nullptr;
     try {
-      auto common = std::make_unique<MqttSession>(settings_, host_, Role::consumer, kCommonClientId);
+      auto common = std::make_unique<MqttSession>(settings_, host_, Role::consumer, kLegacySharedClientId);
       if (common->received().session_present) return common;
-      common->leave(/*forget=*/true);
+      common->send_disconnect(/*forget=*/true);
       return nullptr;
-    } catch (const MqttRefusal&) {
+    } catch (const MqttLoginRefused&) {
       return nullptr;
     }
   }
 
   /// Looks at the messages that come before the answer to a ping or just after it, and acknowledges none.
   bool holds_our_messages(MqttSession& session) const {
-    MqttSession::Received& received = session.received();
+    MqttSession::ReceivedState& received = session.received();
     session.ping();
     if (!session.poll_once(settings_.timeout)) throw TransportError(timeout_text());
-    for (const Countdown time{settings_.connect_timeout / 4}; !time.over();) {
+    for (const Countdown time{settings_.connect_timeout / 4}; !time.has_expired();) {
       for (const Message& message : std::exchange(received.messages, {}))
-        if (mqtt_matches(settings_.path, message.topic)) return true;
+        if (mqtt_filter_matches(settings_.path, message.topic)) return true;
       if (!session.poll_once(std::chrono::milliseconds{100})) break;
     }
     return false;
@@ -144,12 +145,13 @@ class MqttConsumer final : public IConsumer {
   /// Returns false if the broker refuses this id, as it does where a login is tied to one.
   bool try_subscribe_with_client_id(const std::string& id) {
     try {
-      open(id);
-    } catch (const MqttRefusal&) {
+      connect_and_subscribe(id);
+    } catch (const MqttLoginRefused&) {
       return false;
     }
     // A session that is there already has its subscription, and its messages come before the SUBACK.
-    for (const MqttSession::Received& received = session_->received(); !received.suback && !received.session_present;)
+    for (const MqttSession::ReceivedState& received = session_->received();
+         !received.suback && !received.session_present;)
       if (!poll_once(settings_.timeout)) throw TransportError(timeout_text());
     return true;
   }
@@ -159,10 +161,10 @@ class MqttConsumer final : public IConsumer {
       if (!session_->poll_once(wait)) return false;
     } catch (const TransportError& error) {
       // Many brokers just hang up, and none can say more in 3.1.1.
-      const int code = session_->received().disconnect;
+      const int code = session_->received().disconnect_reason_code;
       if (code != 0 && code != MQTT_RC_SESSION_TAKEN_OVER) throw;
       throw TransportError(error.what() + std::string{code == 0 ? "; if the broker is up, another" : "; another"} +
-                           " consumer has taken the session '" + id_ + "': give each a client_id of its own");
+                           " consumer has taken the session '" + client_id_ + "': give each a client_id of its own");
     }
     answer_deadline_.reset();
     next_liveness_check_ = Countdown{liveness_interval()};
@@ -180,7 +182,7 @@ class MqttConsumer final : public IConsumer {
   /// If another store's message were acknowledged here, it would never reach that store.
   void require_messages_for_this_store(const std::vector<Message>& messages) const {
     for (const Message& message : messages)
-      if (!mqtt_matches(settings_.path, message.topic))
+      if (!mqtt_filter_matches(settings_.path, message.topic))
         throw TransportError("the session 'waybill' also has messages of the topic '" + message.topic +
                              "', for another filter; write client_id=waybill for the one store that is to take them "
                              "all, and another client_id for the others");
@@ -193,21 +195,21 @@ class MqttConsumer final : public IConsumer {
   [[nodiscard]] std::string timeout_text() const { return "no answer within " + format_duration(settings_.timeout); }
 
   void ping_if_due() {
-    if (answer_deadline_ && answer_deadline_->over()) throw TransportError(timeout_text());
-    if (answer_deadline_ || (subscribed_ && !next_liveness_check_.over())) return;
+    if (answer_deadline_ && answer_deadline_->has_expired()) throw TransportError(timeout_text());
+    if (answer_deadline_ || (subscribed_ && !next_liveness_check_.has_expired())) return;
     if (subscribed_) session_->ping();
     answer_deadline_ = Countdown{settings_.timeout};
   }
 
   const Settings& settings_;
   const Host& host_;
-  std::string id_;
+  std::string client_id_;
   std::unique_ptr<MqttSession> session_;
   std::vector<int> unacknowledged_ids_;  ///< These are the packet identifiers of the last receive().
   std::vector<Loss> losses_;
   std::string warning_;  ///< The warning is the trouble() of the first receive() only.
   bool has_shown_warning_{false};
-  bool checks_topics_{false};
+  bool must_check_topic_filter_{false};
   bool subscribed_{false};
   std::optional<Countdown> answer_deadline_;  ///< The countdown runs while the broker owes an answer.
   Countdown next_liveness_check_{liveness_interval()};
@@ -217,7 +219,7 @@ class MqttConsumer final : public IConsumer {
 }  // namespace
 
 std::unique_ptr<IConsumer> connect_mqtt_consumer(const Settings& settings) {
-  return connect_to_any<IConsumer, MqttConsumer>(settings);
+  return connect_to_any_host<IConsumer, MqttConsumer>(settings);
 }
 
 }  // namespace waybill::brokers

@@ -17,22 +17,23 @@ namespace waybill::brokers {
 namespace {
 
 // These are seconds. An idle producer sends no pings, so the broker hangs up and the next event connects again.
-constexpr std::uint16_t kProducerKeepAlive = 1200;
-constexpr std::uint16_t kConsumerKeepAlive = 30;
+constexpr std::uint16_t kProducerKeepAliveSeconds = 1200;
+constexpr std::uint16_t kConsumerKeepAliveSeconds = 30;
 constexpr Duration kMqttCloseTimeout = std::chrono::milliseconds{300};
 
-MqttSession::Received& received_of(void* data) { return *static_cast<MqttSession::Received*>(data); }
+MqttSession::ReceivedState& state_from_user_data(void* data) { return *static_cast<MqttSession::ReceivedState*>(data); }
 
 /// Copies and frees a text that the library has allocated. An empty one may be null.
-std::string adopt_text(char*& text) {
+std::string copy_and_free_c_string(char*& text) {
   const std::unique_ptr<char, void (*)(void*)> owned{std::exchange(text, nullptr), std::free};
   return owned ? owned.get() : "";
 }
 
 void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* packet, const mosquitto_property* list) {
   const MosquittoApi& api = libmosquitto();
-  MqttSession::Received& received = received_of(data);
-  if (received.has_retained && received.suback && packet->retain) return;  // 3.1.1 sends them at each subscription.
+  MqttSession::ReceivedState& received = state_from_user_data(data);
+  if (received.skips_resent_retained && received.suback && packet->retain)
+    return;  // 3.1.1 sends them at each subscription.
   Message& message = received.messages.emplace_back();
   message.topic = packet->topic;
   if (packet->payloadlen > 0)
@@ -40,13 +41,13 @@ void on_message(mosquitto* /*handle*/, void* data, const mosquitto_message* pack
   char* name = nullptr;
   char* value = nullptr;
   api.mosquitto_property_read_string(list, MQTT_PROP_CONTENT_TYPE, &value, false);
-  message.content_type = adopt_text(value);
+  message.content_type = copy_and_free_c_string(value);
   while ((list = api.mosquitto_property_read_string_pair(list, MQTT_PROP_USER_PROPERTY, &name, &value,
                                                          !message.headers.empty())) != nullptr)
-    message.headers.emplace_back(adopt_text(name), adopt_text(value));
-  received.ids.push_back(packet->qos == 1 ? packet->mid : 0);
+    message.headers.emplace_back(copy_and_free_c_string(name), copy_and_free_c_string(value));
+  received.packet_ids.push_back(packet->qos == 1 ? packet->mid : 0);
   received.bytes += message.body.size();
-  received.unacknowledged = true;
+  received.holds_back_pubacks = true;
 }
 
 const char* null_if_empty(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
@@ -62,84 +63,88 @@ MqttSession::MqttSession(const Settings& settings, const Host& host, Role role, 
     : is_producer_(role == Role::producer), is_mqtt_3_(speaks_mqtt_3(settings)) {
   handle_.reset(api_.mosquitto_new(null_if_empty(client_id), is_producer_, &received_));
   if (!handle_) throw TransportError("client_id is not a name that MQTT accepts");
-  listen();
-  require(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
-                                    is_mqtt_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));
-  require(api_.mosquitto_int_option(handle(), MOSQ_OPT_TCP_NODELAY, 1));
-  require(api_.mosquitto_int_option(handle(), is_producer_ ? MOSQ_OPT_SEND_MAXIMUM : MOSQ_OPT_RECEIVE_MAXIMUM,
-                                    static_cast<int>(settings.in_flight)));
-  require(api_.mosquitto_username_pw_set(handle(), null_if_empty(settings.user), null_if_empty(settings.password)));
-  if (settings.tls.on) secure(settings.tls);
+  register_callbacks();
+  throw_on_error(api_.mosquitto_int_option(handle(), MOSQ_OPT_PROTOCOL_VERSION,
+                                           is_mqtt_3_ ? MQTT_PROTOCOL_V311 : MQTT_PROTOCOL_V5));
+  throw_on_error(api_.mosquitto_int_option(handle(), MOSQ_OPT_TCP_NODELAY, 1));
+  throw_on_error(api_.mosquitto_int_option(handle(), is_producer_ ? MOSQ_OPT_SEND_MAXIMUM : MOSQ_OPT_RECEIVE_MAXIMUM,
+                                           static_cast<int>(settings.in_flight)));
+  throw_on_error(
+      api_.mosquitto_username_pw_set(handle(), null_if_empty(settings.user), null_if_empty(settings.password)));
+  if (settings.tls.on) configure_tls(settings.tls);
   // The library acknowledges a message before it hands it over. "Threaded", it only queues what it would write.
-  require(api_.mosquitto_threaded_set(handle(), true));
+  throw_on_error(api_.mosquitto_threaded_set(handle(), true));
   MqttProperties properties;
   if (!is_producer_ && !is_mqtt_3_)
-    require(api_.mosquitto_property_add_int32(&properties.list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, UINT32_MAX));
-  received_.keep_alive = is_producer_ ? kProducerKeepAlive : kConsumerKeepAlive;
-  require(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, received_.keep_alive, nullptr,
-                                         properties.list));
+    throw_on_error(api_.mosquitto_property_add_int32(&properties.list, MQTT_PROP_SESSION_EXPIRY_INTERVAL, UINT32_MAX));
+  received_.keep_alive = is_producer_ ? kProducerKeepAliveSeconds : kConsumerKeepAliveSeconds;
+  throw_on_error(api_.mosquitto_connect_bind_v5(handle(), host.name.c_str(), host.port, received_.keep_alive, nullptr,
+                                                properties.list));
   ::fcntl(api_.mosquitto_socket(handle()), F_SETFD, FD_CLOEXEC);
   for (const Countdown time{settings.connect_timeout}; !received_.connack; poll_once(time.left()))
-    if (time.over())
+    if (time.has_expired())
       throw TransportError("no answer in MQTT " + settings.options.text("version") + " within " +
                            format_duration(settings.connect_timeout));
   api_.mosquitto_log_callback_set(handle(), nullptr);  // or it formats a line for each packet
 }
 
-void MqttSession::listen() {
+void MqttSession::register_callbacks() {
   api_.mosquitto_log_callback_set(handle(), [](mosquitto*, void* data, int level, const char* line) {
-    if (level == MOSQ_LOG_ERR && received_of(data).first_error.empty()) received_of(data).first_error = line;
+    if (level == MOSQ_LOG_ERR && state_from_user_data(data).first_error.empty())
+      state_from_user_data(data).first_error = line;
   });
   api_.mosquitto_connect_v5_callback_set(
       handle(), [](mosquitto*, void* data, int code, int flags, const mosquitto_property* list) {
-        received_of(data).connack = code;
-        received_of(data).session_present = (static_cast<unsigned>(flags) & 1U) != 0;
-        libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_SERVER_KEEP_ALIVE, &received_of(data).keep_alive,
-                                                     false);
+        state_from_user_data(data).connack = code;
+        state_from_user_data(data).session_present = (static_cast<unsigned>(flags) & 1U) != 0;
+        libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_SERVER_KEEP_ALIVE,
+                                                     &state_from_user_data(data).keep_alive, false);
         libmosquitto().mosquitto_property_read_int32(list, MQTT_PROP_MAXIMUM_PACKET_SIZE,
-                                                     &received_of(data).largest_packet, false);
+                                                     &state_from_user_data(data).max_packet_size, false);
         libmosquitto().mosquitto_property_read_int16(list, MQTT_PROP_TOPIC_ALIAS_MAXIMUM,
-                                                     &received_of(data).most_aliases, false);
+                                                     &state_from_user_data(data).topic_alias_maximum, false);
       });
   api_.mosquitto_disconnect_callback_set(handle(), [](mosquitto*, void* data, int code) {
-    if (code >= MQTT_RC_UNSPECIFIED) received_of(data).disconnect = code;  // smaller ones are the library's own
+    if (code >= MQTT_RC_UNSPECIFIED)
+      state_from_user_data(data).disconnect_reason_code = code;  // smaller ones are the library's own
   });
   api_.mosquitto_publish_v5_callback_set(handle(),
                                          [](mosquitto*, void* data, int id, int code, const mosquitto_property*) {
-                                           received_of(data).pubacks.emplace_back(id, code);
+                                           state_from_user_data(data).pubacks.emplace_back(id, code);
                                          });
   api_.mosquitto_subscribe_callback_set(handle(), [](mosquitto*, void* data, int, int count, const int* codes) {
-    if (count > 0) received_of(data).suback = *codes;
+    if (count > 0) state_from_user_data(data).suback = *codes;
   });
   api_.mosquitto_message_v5_callback_set(handle(), on_message);
 }
 
-void MqttSession::secure(const Tls& tls) {
+void MqttSession::configure_tls(const Tls& tls) {
   // libmosquitto takes a client's certificate only beside some authorities' file or folder.
   const char* folder = tls.ca_file.empty() ? "/etc/ssl/certs" : nullptr;
-  if (tls.ca_file.empty()) require(api_.mosquitto_int_option(handle(), MOSQ_OPT_TLS_USE_OS_CERTS, 1));
-  require(api_.mosquitto_tls_set(handle(), null_if_empty(tls.ca_file), folder, null_if_empty(tls.cert_file),
-                                 null_if_empty(tls.key_file), [](char*, int, int, void*) { return 0; }));
-  require(api_.mosquitto_tls_opts_set(handle(), tls.verify ? 1 : 0, nullptr, nullptr));
-  require(api_.mosquitto_tls_insecure_set(handle(), !tls.verify));
+  if (tls.ca_file.empty()) throw_on_error(api_.mosquitto_int_option(handle(), MOSQ_OPT_TLS_USE_OS_CERTS, 1));
+  throw_on_error(api_.mosquitto_tls_set(handle(), null_if_empty(tls.ca_file), folder, null_if_empty(tls.cert_file),
+                                        null_if_empty(tls.key_file), [](char*, int, int, void*) { return 0; }));
+  throw_on_error(api_.mosquitto_tls_opts_set(handle(), tls.verify ? 1 : 0, nullptr, nullptr));
+  throw_on_error(api_.mosquitto_tls_insecure_set(handle(), !tls.verify));
 }
 
 bool MqttSession::poll_once(Duration wait) {
-  require(api_.mosquitto_loop_misc(handle()));
+  throw_on_error(api_.mosquitto_loop_misc(handle()));
   pollfd watched{api_.mosquitto_socket(handle()), POLLIN, 0};
-  if (watched.fd < 0) require(MOSQ_ERR_CONN_LOST);
-  if (!received_.unacknowledged && api_.mosquitto_want_write(handle())) watched.events |= POLLOUT;
-  if (::poll(&watched, 1, whole_milliseconds(wait)) <= 0) return false;
+  if (watched.fd < 0) throw_on_error(MOSQ_ERR_CONN_LOST);
+  if (!received_.holds_back_pubacks && api_.mosquitto_want_write(handle())) watched.events |= POLLOUT;
+  if (::poll(&watched, 1, ceil_milliseconds(wait)) <= 0) return false;
   errno = 0;  // it stops reading at an EAGAIN, also an old one
-  if (watched.revents != POLLOUT || !received_.connack) require(api_.mosquitto_loop_read(handle(), 1));
+  if (watched.revents != POLLOUT || !received_.connack) throw_on_error(api_.mosquitto_loop_read(handle(), 1));
   // libmosquitto takes a reset within the TLS handshake for "not yet".
-  if (!received_.connack && (watched.revents & POLLHUP) != 0) require(MOSQ_ERR_CONN_LOST);
+  if (!received_.connack && (watched.revents & POLLHUP) != 0) throw_on_error(MOSQ_ERR_CONN_LOST);
   flush();
   return true;
 }
 
 void MqttSession::flush() {
-  if (!received_.unacknowledged && api_.mosquitto_want_write(handle())) require(api_.mosquitto_loop_write(handle(), 1));
+  if (!received_.holds_back_pubacks && api_.mosquitto_want_write(handle()))
+    throw_on_error(api_.mosquitto_loop_write(handle(), 1));
 }
 
 /// Writes packets straight to the socket. The library can only flush its whole queue, whose PUBACKs must not go yet.
@@ -148,7 +153,7 @@ bool MqttSession::write_directly_to_socket(std::string_view packets) const {
   void* tls = api_.mosquitto_ssl_get(handle());
   for (const Countdown time{kMqttCloseTimeout}; !packets.empty();) {
     pollfd watched{socket, POLLOUT, 0};
-    if (socket < 0 || ::poll(&watched, 1, whole_milliseconds(time.left())) <= 0) return false;
+    if (socket < 0 || ::poll(&watched, 1, ceil_milliseconds(time.left())) <= 0) return false;
     const ssize_t written = tls == nullptr ? ::send(socket, packets.data(), packets.size(), MSG_NOSIGNAL)
                                            : api_.ssl_write(tls, packets.data(), static_cast<int>(packets.size()));
     if (written <= 0) return false;
@@ -158,18 +163,18 @@ bool MqttSession::write_directly_to_socket(std::string_view packets) const {
 }
 
 void MqttSession::ping() {
-  if (!write_directly_to_socket({"\xC0\x00", 2})) require(MOSQ_ERR_CONN_LOST);
+  if (!write_directly_to_socket({"\xC0\x00", 2})) throw_on_error(MOSQ_ERR_CONN_LOST);
 }
 
-void MqttSession::acknowledge_only(std::span<const int> ids) {
+void MqttSession::acknowledge_only(std::span<const int> packet_ids) {
   std::string packets;
-  for (const int id : ids)
+  for (const int id : packet_ids)
     if (id != 0)
       packets += {static_cast<char>(CMD_PUBACK), 2, static_cast<char>(id / 256), static_cast<char>(id % 256)};
-  if (!write_directly_to_socket(packets)) require(MOSQ_ERR_CONN_LOST);
+  if (!write_directly_to_socket(packets)) throw_on_error(MOSQ_ERR_CONN_LOST);
 }
 
-void MqttSession::leave(bool forget) noexcept {
+void MqttSession::send_disconnect(bool forget) noexcept {
   constexpr std::string_view kDisconnect{"\xE0\x00", 2};
   constexpr std::string_view kWithExpiryOfZero{"\xE0\x07\x00\x05\x11\x00\x00\x00\x00", 9};
   if (write_directly_to_socket(forget ? kWithExpiryOfZero : kDisconnect) && !is_producer_) await_close();
@@ -179,13 +184,13 @@ void MqttSession::leave(bool forget) noexcept {
 void MqttSession::await_close() const {
   std::array<char, 16384> unread{};
   pollfd watched{api_.mosquitto_socket(handle()), POLLIN, 0};
-  for (const Countdown time{kMqttCloseTimeout}; !time.over();)
-    if (::poll(&watched, 1, whole_milliseconds(time.left())) <= 0 ||
+  for (const Countdown time{kMqttCloseTimeout}; !time.has_expired();)
+    if (::poll(&watched, 1, ceil_milliseconds(time.left())) <= 0 ||
         ::recv(watched.fd, unread.data(), unread.size(), 0) <= 0)
       return;
 }
 
-void MqttSession::require(int status) const {
+void MqttSession::throw_on_error(int status) const {
   if (status == MOSQ_ERR_SUCCESS) return;
   std::string why = status == MOSQ_ERR_EAI ? "the host name is not found" : api_.mosquitto_strerror(status);
   if (why.ends_with('.')) why.pop_back();
@@ -196,12 +201,12 @@ void MqttSession::require(int status) const {
   if (code != 0) {
     why = "the login is refused: ";
     why += code < MQTT_RC_UNSPECIFIED ? api_.mosquitto_connack_string(code) : api_.mosquitto_reason_string(code);
-    if (code == MQTT_RC_CLIENTID_NOT_VALID || code == MQTT_RC_NOT_AUTHORIZED) throw MqttRefusal(why);
+    if (code == MQTT_RC_CLIENTID_NOT_VALID || code == MQTT_RC_NOT_AUTHORIZED) throw MqttLoginRefused(why);
     throw TransportError(why);
   }
-  if (received_.disconnect != 0)
+  if (received_.disconnect_reason_code != 0)
     throw TransportError(std::string{"it closed the connection: "} +
-                         api_.mosquitto_reason_string(received_.disconnect));
+                         api_.mosquitto_reason_string(received_.disconnect_reason_code));
   if (!received_.first_error.empty()) why += ": " + received_.first_error;
   const bool is_unreadable = status == MOSQ_ERR_PROTOCOL || status == MOSQ_ERR_MALFORMED_PACKET;
   if (!received_.connack && !is_mqtt_3_ && (status == MOSQ_ERR_CONN_LOST || is_unreadable))

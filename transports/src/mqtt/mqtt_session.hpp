@@ -71,7 +71,7 @@ struct MosquittoApi {
 [[nodiscard]] inline bool speaks_mqtt_3(const Settings& settings) { return settings.options.text("version") != "5"; }
 
 /// The broker answered, but does not let this client in.
-class MqttRefusal : public TransportError {
+class MqttLoginRefused : public TransportError {
  public:
   using TransportError::TransportError;
 };
@@ -90,50 +90,50 @@ struct MqttProperties {
 class MqttSession {
  public:
   /// Collects what the broker has sent. The numbers are MQTT's reason codes.
-  struct Received {
+  struct ReceivedState {
     std::optional<int> connack{};
     std::optional<int> suback{};
-    int disconnect{0};
+    int disconnect_reason_code{0};
     bool session_present{false};
-    bool has_retained{false};     ///< The caller sets it if retained messages after the SUBACK are repeats.
-    std::uint16_t keep_alive{0};  ///< The interval is in seconds, and the broker may have changed it.
-    std::uint32_t largest_packet{MQTT_MAX_PAYLOAD};
-    std::uint16_t most_aliases{0};               ///< The broker remembers so many topics by number.
+    bool skips_resent_retained{false};  ///< The caller sets it if retained messages after the SUBACK are repeats.
+    std::uint16_t keep_alive{0};        ///< The interval is in seconds, and the broker may have changed it.
+    std::uint32_t max_packet_size{MQTT_MAX_PAYLOAD};
+    std::uint16_t topic_alias_maximum{0};        ///< The broker remembers so many topics by number.
     std::vector<std::pair<int, int>> pubacks{};  ///< Each is a packet identifier and a reason code.
     std::vector<Message> messages{};
-    std::vector<int> ids{};      ///< These are the messages' packet identifiers, with 0 for QoS 0.
-    std::size_t bytes{0};        ///< The size of the messages' bodies.
-    bool unacknowledged{false};  ///< While it is set nothing is written, and so no PUBACK.
-    std::string first_error{};   ///< The first error that the library has logged while connecting.
+    std::vector<int> packet_ids{};   ///< These are the messages' packet identifiers, with 0 for QoS 0.
+    std::size_t bytes{0};            ///< The size of the messages' bodies.
+    bool holds_back_pubacks{false};  ///< While it is set nothing is written, and so no PUBACK.
+    std::string first_error{};       ///< The first error that the library has logged while connecting.
   };
 
   MqttSession(const Settings& settings, const Host& host, Role role, const std::string& client_id);
 
   [[nodiscard]] mosquitto* handle() const noexcept { return handle_.get(); }
-  [[nodiscard]] Received& received() noexcept { return received_; }
+  [[nodiscard]] ReceivedState& received() noexcept { return received_; }
   /// Waits up to `wait` for the socket, and then reads and writes. Returns false if it did not become ready.
   bool poll_once(Duration wait);
   /// Writes what is queued, as far as that goes without waiting.
   void flush();
   /// Makes the broker send something, and acknowledges nothing.
   void ping();
-  /// Acknowledges these packets, and none of the others that have come. Nothing but leave() may follow.
-  void acknowledge_only(std::span<const int> ids);
+  /// Acknowledges these packets, and none of the others that have come. Nothing but send_disconnect() may follow.
+  void acknowledge_only(std::span<const int> packet_ids);
   /// Disconnects without acknowledging anything. With `forget`, the broker deletes the session; that needs MQTT 5.
-  void leave(bool forget = false) noexcept;
+  void send_disconnect(bool forget = false) noexcept;
   /// Throws unless the library's status is success.
-  void require(int status) const;
+  void throw_on_error(int status) const;
 
  private:
-  void listen();
-  void secure(const Tls& tls);
+  void register_callbacks();
+  void configure_tls(const Tls& tls);
   [[nodiscard]] bool write_directly_to_socket(std::string_view packets) const;
   void await_close() const;
 
   const MosquittoApi& api_{libmosquitto()};
   bool is_producer_;
   bool is_mqtt_3_;
-  Received received_;
+  ReceivedState received_;
   std::unique_ptr<mosquitto, void (*)(mosquitto*)> handle_{nullptr, api_.mosquitto_destroy};
 };
 

@@ -18,18 +18,18 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr OptionSpec kNatsCredentials{
+constexpr OptionSpec kNatsCredentialsOption{
     "creds_file", OptionType::text, "",
     "credentials file with a user's JWT and NKey seed, as the NATS tool nsc writes it"};
 constexpr std::array<OptionSpec, 2> kNatsProducerOptions{{
     {"message_id", OptionType::text, "{event_no}~{origin}",
      "the header Nats-Msg-Id, by which a stream drops duplicates; only the default is extended by ~{delivery} and the "
      "subject"},
-    kNatsCredentials,
+    kNatsCredentialsOption,
 }};
 constexpr std::array<OptionSpec, 2> kNatsConsumerOptions{{
     {"group", OptionType::text, "waybill", "the durable consumer; it is created if it is missing"},
-    kNatsCredentials,
+    kNatsCredentialsOption,
 }};
 
 /// The library checks nothing, and a blank or line feed would become part of the protocol.
@@ -51,10 +51,10 @@ Receipt nats_receipt(natsMsg* reply) {
   // Any subscriber of the subject can answer. Only a stream says under which number it has stored the message.
   const auto has = [&](std::string_view part) { return body.find(part) != std::string_view::npos; };
   if (has(R"("stream":)") && has(R"("seq":)") && !has(R"("error":)")) return {receipt.tag};
-  const std::string_view error = nats_member(body, "error");
-  const std::string_view description = nats_member(error, "description");
+  const std::string_view error = nats_json_member(body, "error");
+  const std::string_view description = nats_json_member(error, "description");
   receipt.reason = description.starts_with('"') ? json_unquote(description) : "no stream takes it";
-  const std::string_view code = nats_member(error, "err_code");
+  const std::string_view code = nats_json_member(error, "err_code");
   if (code == "10054" || code == "10097") receipt.kind = Receipt::Kind::rejected;  // message or headers too large
   return receipt;
 }
@@ -67,7 +67,7 @@ class NatsProducer final : public IProducer {
         id_includes_subject_(!settings.options.given("message_id")),
         connection_(connect_nats(settings, host)) {
     // If replies are forbidden, messages would be stored again and again without anybody hearing of it.
-    require_nats(api_.natsConnection_FlushTimeout(connection_.get(), whole_milliseconds(settings.connect_timeout)));
+    require_nats_ok(api_.natsConnection_FlushTimeout(connection_.get(), ceil_milliseconds(settings.connect_timeout)));
     if (const std::string why = nats_last_error(connection_.get()); !why.empty()) throw TransportError(why);
   }
   ~NatsProducer() override { api_.natsConnection_Close(connection_.get()); }
@@ -79,20 +79,20 @@ class NatsProducer final : public IProducer {
     if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !allows_system_subjects_))
       return replies_.add(
           {number, Receipt::Kind::rejected, "it has a blank, a wildcard, an empty token or a leading $"});
-    const auto request =
-        make_nats("can't send", api_.natsMsg_Destroy, api_.natsMsg_Create, message.topic.c_str(),
-                  replies_.subject(number).c_str(), message.body.data(), static_cast<int>(message.body.size()));
+    const auto request = create_nats_object("can't send", api_.natsMsg_Destroy, api_.natsMsg_Create,
+                                            message.topic.c_str(), replies_.subject(number).c_str(),
+                                            message.body.data(), static_cast<int>(message.body.size()));
     for (const auto& [name, value] : message.headers)
       if (!is_nats_status_header(name))
-        require_nats(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
+        require_nats_ok(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
     std::string id;
     // A stream compares the ids of all its subjects.
     percent_encode(id_includes_subject_ ? message.key + '~' + message.topic : message.key, transports::kInHeader, id);
-    if (!id.empty()) require_nats(api_.natsMsgHeader_Add(request.get(), "Nats-Msg-Id", id.c_str()), "can't send");
+    if (!id.empty()) require_nats_ok(api_.natsMsgHeader_Add(request.get(), "Nats-Msg-Id", id.c_str()), "can't send");
     const natsStatus status = api_.natsConnection_PublishMsg(connection_.get(), request.get());
     if (status == NATS_MAX_PAYLOAD)
       return replies_.add({number, Receipt::Kind::rejected, "the message is too large for the server's max_payload"});
-    require_nats(status);
+    require_nats_ok(status);
     needs_flush_ = true;
   }
 
@@ -101,7 +101,7 @@ class NatsProducer final : public IProducer {
     // The library would wait a millisecond for more to send.
     if (replies.empty() && std::exchange(needs_flush_, false)) api_.natsConnection_FlushTimeout(connection_.get(), 1);
     if (replies.empty()) replies = replies_.take(std::min<Duration>(wait, std::chrono::milliseconds{100}));
-    if (replies.empty()) explain_silence(receipts);
+    if (replies.empty()) throw_if_closed_or_forbidden(receipts);
     for (Receipt& reply : replies) {
       const auto sent = pending_.extract(reply.tag);
       if (sent.empty()) continue;
@@ -116,7 +116,7 @@ class NatsProducer final : public IProducer {
  private:
   /// A forbidden subject gets no reply, and the library keeps only the last complaint: the others need a new
   /// connection.
-  void explain_silence(std::vector<Receipt>& receipts) const {
+  void throw_if_closed_or_forbidden(std::vector<Receipt>& receipts) const {
     const std::string why = nats_last_error(connection_.get());
     if (api_.natsConnection_IsClosed(connection_.get()))
       throw TransportError("the connection is lost" + (why.empty() ? "" : ": " + why));
@@ -132,8 +132,8 @@ class NatsProducer final : public IProducer {
   bool allows_system_subjects_;
   bool id_includes_subject_;
   NatsOwned<natsConnection> connection_;
-  NatsInbox<Receipt> replies_{connection_.get(), nats_receipt};
-  std::unordered_map<std::size_t, Unconfirmed> pending_;
+  NatsReplyInbox<Receipt> replies_{connection_.get(), nats_receipt};
+  std::unordered_map<std::size_t, UnconfirmedMessage> pending_;
   std::size_t sent_count_{0};
   bool needs_flush_{false};
 };
@@ -162,7 +162,7 @@ const Broker& nats_broker() {
       .tls_port = 4222,
       .binding = {"ce-", "content-type", true},
       .key_option = "message_id",
-      .producer = {"[USER@]HOST:PORT/SUBJECT", kNatsProducerOptions, connect_to_any<IProducer, NatsProducer>,
+      .producer = {"[USER@]HOST:PORT/SUBJECT", kNatsProducerOptions, connect_to_any_host<IProducer, NatsProducer>,
                    check_nats<false>},
       .consumer = {"[USER@]HOST:PORT/SUBJECT", kNatsConsumerOptions, connect_nats_consumer, check_nats<true>},
       .default_key_suffix = "~{delivery}",

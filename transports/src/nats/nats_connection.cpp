@@ -11,34 +11,34 @@ namespace {
 
 /// Turns TLS on, with no authority trusted yet. libnats puts the system's authorities into each TLS context, and does
 /// not hand the context out. But the OpenSSL behind it reports a new context to whoever has registered for extra data.
-void secure_without_authorities(natsOptions* options) {
+void enable_tls_without_system_cas(natsOptions* options) {
   constexpr int kContextClass = 1;  // CRYPTO_EX_INDEX_SSL_CTX
-  using OnNew = void (*)(void*, void*, void*, int, long, void*);
+  using OnNewSslContext = void (*)(void*, void*, void*, int, long, void*);
   static thread_local void* newest = nullptr;
-  const OnNew remember = [](void* context, void*, void*, int, long, void*) { newest = context; };
+  const OnNewSslContext remember = [](void* context, void*, void*, int, long, void*) { newest = context; };
   const detail::SharedLibrary& ssl = libnats().library;
-  [[maybe_unused]] static const int registered = ssl.function<int (*)(int, long, void*, OnNew, void*, void*)>(
+  [[maybe_unused]] static const int registered = ssl.function<int (*)(int, long, void*, OnNewSslContext, void*, void*)>(
       "CRYPTO_get_ex_new_index")(kContextClass, 0, nullptr, remember, nullptr, nullptr);
   newest = nullptr;
-  require_nats(libnats().natsOptions_SetSecure(options, true), "tls");
+  require_nats_ok(libnats().natsOptions_SetSecure(options, true), "tls");
   void* none = newest == nullptr ? nullptr : ssl.function<void* (*)()>("X509_STORE_new")();
   if (none == nullptr) throw TransportError("ca_file: this libnats would trust the system's authorities as well");
   ssl.function<void (*)(void*, void*)>("SSL_CTX_set_cert_store")(newest, none);
 }
 
-void secure_nats(natsOptions* options, const Tls& tls, const Host& host) {
+void configure_nats_tls(natsOptions* options, const Tls& tls, const Host& host) {
   const NatsApi& api = libnats();
   if (tls.ca_file.empty())
-    require_nats(api.natsOptions_SetSecure(options, true), "tls");
+    require_nats_ok(api.natsOptions_SetSecure(options, true), "tls");
   else
-    secure_without_authorities(options);
-  require_nats(api.natsOptions_SetExpectedHostname(options, host.name.c_str()), "tls");
-  require_nats(api.natsOptions_SkipServerVerification(options, !tls.verify), "tls");
+    enable_tls_without_system_cas(options);
+  require_nats_ok(api.natsOptions_SetExpectedHostname(options, host.name.c_str()), "tls");
+  require_nats_ok(api.natsOptions_SkipServerVerification(options, !tls.verify), "tls");
   if (!tls.ca_file.empty())
-    require_nats(api.natsOptions_LoadCATrustedCertificates(options, tls.ca_file.c_str()), "ca_file");
+    require_nats_ok(api.natsOptions_LoadCATrustedCertificates(options, tls.ca_file.c_str()), "ca_file");
   if (!tls.cert_file.empty())
-    require_nats(api.natsOptions_LoadCertificatesChain(options, tls.cert_file.c_str(), tls.key_file.c_str()),
-                 "client_cert_file and client_key_file");
+    require_nats_ok(api.natsOptions_LoadCertificatesChain(options, tls.cert_file.c_str(), tls.key_file.c_str()),
+                    "client_cert_file and client_key_file");
 }
 
 }  // namespace
@@ -48,7 +48,7 @@ const NatsApi& libnats() {
   return api;
 }
 
-void require_nats(natsStatus status, std::string_view doing) {
+void require_nats_ok(natsStatus status, std::string_view doing) {
   if (status == NATS_OK) return;
   natsStatus last = NATS_OK;
   const char* detail = libnats().nats_GetLastError(&last);
@@ -63,19 +63,19 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
   // The library is opened this late so that its threads inherit the program's blocked signals. 0 turns off spinning for
   // locks.
   [[maybe_unused]] static const natsStatus opened = api.nats_Open(0);
-  const auto set = [](natsStatus status) { require_nats(status, "can't connect"); };
-  const auto owned = make_nats("can't connect", api.natsOptions_Destroy, api.natsOptions_Create);
+  const auto set = [](natsStatus status) { require_nats_ok(status, "can't connect"); };
+  const auto owned = create_nats_object("can't connect", api.natsOptions_Destroy, api.natsOptions_Create);
   natsOptions* options = owned.get();
   set(api.natsOptions_SetURL(options, ("nats://" + host.text()).c_str()));
   set(api.natsOptions_SetName(options, "waybill"));
   set(api.natsOptions_SetAllowReconnect(options, false));
-  set(api.natsOptions_SetTimeout(options, whole_milliseconds(settings.connect_timeout)));
-  set(api.natsOptions_SetWriteDeadline(options, whole_milliseconds(settings.timeout)));
+  set(api.natsOptions_SetTimeout(options, ceil_milliseconds(settings.connect_timeout)));
+  set(api.natsOptions_SetWriteDeadline(options, ceil_milliseconds(settings.timeout)));
   const natsErrHandler keep_quiet = [](natsConnection*, natsSubscription*, natsStatus, void*) {};
   set(api.natsOptions_SetErrorHandler(options, keep_quiet, nullptr));
   const std::string& credentials = settings.options.text("creds_file");
   if (!credentials.empty()) set(api.natsOptions_SetUserCredentialsFromFiles(options, credentials.c_str(), nullptr));
-  if (settings.tls.on) secure_nats(options, settings.tls, host);
+  if (settings.tls.on) configure_nats_tls(options, settings.tls, host);
   if (!settings.user.empty() && settings.password.empty() && credentials.empty()) {
     // NATS writes a token as nats://TOKEN@HOST. If the server knows no such token, it may be a user without a password.
     set(api.natsOptions_SetToken(options, settings.user.c_str()));
@@ -91,7 +91,7 @@ NatsOwned<natsConnection> connect_nats(const Settings& settings, const Host& hos
     set(api.natsOptions_SetUserInfo(options, settings.user.c_str(), settings.password.c_str()));
   else if (!settings.password.empty())
     set(api.natsOptions_SetToken(options, settings.password.c_str()));
-  return make_nats("can't connect", api.natsConnection_Destroy, api.natsConnection_Connect, options);
+  return create_nats_object("can't connect", api.natsConnection_Destroy, api.natsConnection_Connect, options);
 }
 
 std::string nats_last_error(natsConnection* connection) {
@@ -105,10 +105,10 @@ std::string_view nats_body(natsMsg* message) {
 
 std::size_t nats_request_number(natsMsg* message) {
   const std::string_view subject = libnats().natsMsg_GetSubject(message);
-  return number_in(subject.substr(subject.rfind('.') + 1));
+  return leading_number_or_zero(subject.substr(subject.rfind('.') + 1));
 }
 
-std::string_view nats_member(std::string_view object, std::string_view key) {
+std::string_view nats_json_member(std::string_view object, std::string_view key) {
   for (const auto& [name, value] : json_fields(object, 128))
     if (name == key) return value;
   return {};

@@ -76,14 +76,14 @@ template <class Thing>
 using NatsOwned = std::unique_ptr<Thing, void (*)(Thing*)>;
 
 /// Throws TransportError, with what the library knows, unless the status is NATS_OK.
-void require_nats(natsStatus status, std::string_view doing = "the connection is lost");
+void require_nats_ok(natsStatus status, std::string_view doing = "the connection is lost");
 
 /// Calls `create`, and returns the object that it has put into its first argument.
 template <class Thing, class Create, class... Arguments>
-[[nodiscard]] NatsOwned<Thing> make_nats(std::string_view doing, void (*destroy)(Thing*), Create create,
-                                         Arguments... arguments) {
+[[nodiscard]] NatsOwned<Thing> create_nats_object(std::string_view doing, void (*destroy)(Thing*), Create create,
+                                                  Arguments... arguments) {
   Thing* thing = nullptr;
-  require_nats(create(&thing, arguments...), doing);
+  require_nats_ok(create(&thing, arguments...), doing);
   return {thing, destroy};
 }
 
@@ -97,7 +97,7 @@ template <class Thing, class Create, class... Arguments>
 /// Returns the number of the request that the message answers, which is the last token of its subject.
 [[nodiscard]] std::size_t nats_request_number(natsMsg* message);
 /// Returns the JSON text of a member of an answer, or "" if it is missing.
-[[nodiscard]] std::string_view nats_member(std::string_view object, std::string_view key);
+[[nodiscard]] std::string_view nats_json_member(std::string_view object, std::string_view key);
 
 /// Connects a pull consumer of JetStream. Throws TransportError.
 [[nodiscard]] std::unique_ptr<IConsumer> connect_nats_consumer(const Settings& settings);

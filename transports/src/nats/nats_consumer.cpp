@@ -1,5 +1,5 @@
 // The NATS consumer. It pulls batches from a durable JetStream consumer (a "group"), and acknowledges each message
-// after the store has it. NatsPlace detects messages that the stream has removed unread.
+// after the store has it. NatsReadPosition detects messages that the stream has removed unread.
 
 #include <algorithm>
 #include <thread>
@@ -13,10 +13,10 @@ namespace waybill::brokers {
 namespace {
 
 /// Holds a message of the stream, or the status with which the server ends a request for messages.
-struct NatsArrival {
+struct NatsMessageOrStatus {
   Message message{};
   std::string reply{};  ///< Acknowledgements go to this subject. It is empty for a status.
-  NatsDeliveryMetadata numbers{};
+  NatsDeliveryMetadata metadata{};
   std::size_t request{0};
   std::uint64_t status{0};
   std::string description{};
@@ -49,7 +49,7 @@ std::vector<std::pair<std::string, std::string>> nats_headers(std::string_view t
   return headers;
 }
 
-NatsArrival nats_arrival(natsMsg* received) {
+NatsMessageOrStatus parse_message_or_status(natsMsg* received) {
   const NatsApi& api = libnats();
   const char* reply = api.natsMsg_GetReply(received);
   jsMsgMetaData* meta = nullptr;
@@ -59,7 +59,7 @@ NatsArrival nats_arrival(natsMsg* received) {
       return api.natsMsgHeader_Get(received, name, &value) == NATS_OK && value != nullptr ? value : "";
     };
     return {.request = nats_request_number(received),
-            .status = number_in(header("Status")),
+            .status = leading_number_or_zero(header("Status")),
             .description = header("Description")};
   }
   const NatsOwned<jsMsgMetaData> owned{meta, api.jsMsgMetaData_Destroy};
@@ -71,36 +71,36 @@ NatsArrival nats_arrival(natsMsg* received) {
                       .body = std::string{nats_body(received)},
                       .position = sequence + '-' + std::to_string(meta->Timestamp)},
           .reply = reply,
-          .numbers = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending}};
+          .metadata = {meta->Sequence.Stream, meta->Sequence.Consumer, meta->NumDelivered > 1, meta->NumPending}};
 }
 
 class NatsConsumer final : public IConsumer {
  public:
   NatsConsumer(const Settings& settings, const Host& host)
-      : settings_(settings), group_(settings, host), inbox_(group_.connection(), nats_arrival) {
+      : settings_(settings), group_(settings, host), inbox_(group_.connection(), parse_message_or_status) {
     // What a predecessor left unacknowledged comes again only after a while, and later messages would overtake it.
-    if (info_->NumAckPending > 0) redelivery_wait_ = Countdown{ack_wait() + std::chrono::milliseconds{500}};
+    if (consumer_info_->NumAckPending > 0) redelivery_wait_ = Countdown{ack_wait() + std::chrono::milliseconds{500}};
   }
 
   std::vector<Message> receive(Duration wait) override {
     unacknowledged_.clear();
-    is_paused_for_full_store_ = store_capacity_left_ == 0 && info_->Config->MaxDeliver > 0;
+    is_paused_for_full_store_ = store_capacity_left_ == 0 && consumer_info_->Config->MaxDeliver > 0;
     if (is_paused_for_full_store_) {
       std::this_thread::sleep_for(wait);
-      ask_group();
+      refresh_consumer_info();
       return {};
     }
     if (is_awaiting_redeliveries(wait)) return {};
-    if (slow_caller_timer_.over()) read_position_.fall_behind();
-    const bool answered = fetch(caught_up_ ? std::max(wait, kBrief) : kBrief);
+    if (fall_behind_deadline_.has_expired()) read_position_.note_fallen_behind();
+    const bool answered = fetch(caught_up_ ? std::max(wait, kShortPullWait) : kShortPullWait);
     if (!unacknowledged_.empty())
-      note_batch();
-    else if (!answered || !caught_up_ || next_group_query_.over())  // A group that was deleted is just silent.
+      note_fetched_batch();
+    else if (!answered || !caught_up_ || next_group_query_.has_expired())  // A group that was deleted is just silent.
       note_empty_fetch();
-    slow_caller_timer_ = Countdown{std::chrono::seconds{1}};
+    fall_behind_deadline_ = Countdown{std::chrono::seconds{1}};
     std::vector<Message> messages;
     messages.reserve(unacknowledged_.size());
-    for (NatsArrival& one : unacknowledged_) messages.push_back(std::move(one.message));
+    for (NatsMessageOrStatus& one : unacknowledged_) messages.push_back(std::move(one.message));
     return messages;
   }
 
@@ -108,81 +108,81 @@ class NatsConsumer final : public IConsumer {
 
   void acknowledge_first(std::size_t count) override {
     count = std::min(count, unacknowledged_.size());
-    answer(count, "+ACK");
-    read_position_.acknowledge(count < unacknowledged_.size() ? std::optional{unacknowledged_[count].numbers.in_stream}
-                                                              : std::nullopt);
+    reply_to_first_messages(count, "+ACK");
+    read_position_.acknowledge(
+        count < unacknowledged_.size() ? std::optional{unacknowledged_[count].metadata.stream_sequence} : std::nullopt);
     unacknowledged_.clear();
   }
 
-  void keep_alive() override { answer(unacknowledged_.size(), "+WPI"); }
+  void keep_alive() override { reply_to_first_messages(unacknowledged_.size(), "+WPI"); }
   void set_room(std::size_t count) override { store_capacity_left_ = count; }
   [[nodiscard]] bool ready() const override {
     return caught_up_ || is_paused_for_full_store_ || (!redelivery_wait_ && stalled_);
   }
   [[nodiscard]] std::optional<std::uint64_t> lag() const override {
-    return pending_ + read_position_.expected_redeliveries();
+    return pending_message_count_ + read_position_.expected_redeliveries();
   }
   [[nodiscard]] std::vector<Loss> take_losses() override { return read_position_.take_losses(); }
   [[nodiscard]] std::string checkpoint() const override { return read_position_.checkpoint(); }
 
   [[nodiscard]] std::string trouble() const override {
-    if (is_paused_for_full_store_ && (info_->NumPending > 0 || info_->NumAckPending > 0))
+    if (is_paused_for_full_store_ && (consumer_info_->NumPending > 0 || consumer_info_->NumAckPending > 0))
       return "the messages stay in group '" + group_.name() + "', whose max_deliver would give them up";
     if (is_paused_for_full_store_ || !stalled_) return {};
-    const std::string state = "group '" + group_.name() + "' has " + std::to_string(info_->NumAckPending) +
+    const std::string state = "group '" + group_.name() + "' has " + std::to_string(consumer_info_->NumAckPending) +
                               " unacknowledged messages of another reader or an earlier run";
     if (redelivery_wait_)
       return state + "; to keep the order, its ack_wait of " + format_duration(ack_wait()) + " is waited out";
-    return state + ", and gives none of the " + std::to_string(info_->NumPending) +
-           " that wait; its max_ack_pending is " + std::to_string(info_->Config->MaxAckPending);
+    return state + ", and gives none of the " + std::to_string(consumer_info_->NumPending) +
+           " that wait; its max_ack_pending is " + std::to_string(consumer_info_->Config->MaxAckPending);
   }
 
  private:
-  static constexpr Duration kBrief = std::chrono::milliseconds{100};
+  static constexpr Duration kShortPullWait = std::chrono::milliseconds{100};
 
-  [[nodiscard]] Duration ack_wait() const { return Duration{info_->Config->AckWait / 1000}; }
+  [[nodiscard]] Duration ack_wait() const { return Duration{consumer_info_->Config->AckWait / 1000}; }
   /// The group's limits are 0 or negative where it has none.
   [[nodiscard]] static std::uint64_t capped_at_limit(std::uint64_t wanted_count, std::int64_t limit) {
     return limit > 0 ? std::min(wanted_count, static_cast<std::uint64_t>(limit)) : wanted_count;
   }
 
-  void ask_group() {
-    info_ = group_.ask();
-    pending_ = info_->NumPending;
+  void refresh_consumer_info() {
+    consumer_info_ = group_.fetch_info();
+    pending_message_count_ = consumer_info_->NumPending;
   }
 
   /// Returns true while it waits for the redelivery of what an earlier reader left unacknowledged, to keep the order.
   bool is_awaiting_redeliveries(Duration wait) {
     if (!redelivery_wait_) return false;
     std::this_thread::sleep_for(std::min(wait, redelivery_wait_->left()));
-    const bool over = redelivery_wait_->over();
-    if (!over && !next_group_query_.over()) return true;
-    ask_group();
+    const bool has_expired = redelivery_wait_->has_expired();
+    if (!has_expired && !next_group_query_.has_expired()) return true;
+    refresh_consumer_info();
     next_group_query_ = Countdown{std::chrono::milliseconds{500}};
-    if (over || info_->NumAckPending == 0) {
+    if (has_expired || consumer_info_->NumAckPending == 0) {
       redelivery_wait_.reset();
-      read_position_.inherit(*info_);
+      read_position_.expect_inherited_redeliveries(*consumer_info_);
       stall_deadline_ = Countdown{settings_.timeout};
     }
-    stalled_ = stall_deadline_.over();
+    stalled_ = stall_deadline_.has_expired();
     return true;
   }
 
   /// Returns false if the server has not answered.
   bool fetch(Duration wait) {
-    const jsConsumerConfig& limits = *info_->Config;
+    const jsConsumerConfig& limits = *consumer_info_->Config;
     // Redeliveries come in the order in which they fell due, so all of them are needed to sort them.
     std::uint64_t wanted = read_position_.expected_redeliveries() > 0
-                               ? capped_at_limit(read_position_.expected_redeliveries(), kMostRedeliveries)
+                               ? capped_at_limit(read_position_.expected_redeliveries(), kMaxRedeliveriesPerFetch)
                                : settings_.in_flight;
     if (limits.MaxDeliver > 0) wanted = std::min<std::uint64_t>(wanted, store_capacity_left_);
     wanted = capped_at_limit(wanted, limits.MaxAckPending);
     const auto largest = static_cast<std::uint64_t>(api_.natsConnection_GetMaxPayload(group_.connection()));
-    for (std::size_t bytes = 0, before = 0;; wait = kBrief) {
+    for (std::size_t bytes = 0, before = 0;; wait = kShortPullWait) {
       const std::uint64_t batch = capped_at_limit(wanted - before, limits.MaxRequestBatch);
       auto status = pull(batch, capped_at_limit(kMostReceived + largest - bytes, limits.MaxRequestMaxBytes), wait);
       // A message that is larger than the group's max_bytes comes only to a request that names no size.
-      if (status == kTooLarge && unacknowledged_.size() == before) status = pull(1, 0, kBrief);
+      if (status == kStatusExceedsMaxBytes && unacknowledged_.size() == before) status = pull(1, 0, kShortPullWait);
       if (unacknowledged_.size() == before) return status.has_value();
       for (; before < unacknowledged_.size(); ++before) bytes += unacknowledged_[before].message.body.size();
       if (read_position_.expected_redeliveries() == 0 || before >= wanted || bytes >= kMostReceived) return true;
@@ -192,18 +192,18 @@ class NatsConsumer final : public IConsumer {
   /// Adds what one request brings to `unacknowledged_`. Returns the status that ended it, or nullopt if none came.
   std::optional<std::uint64_t> pull(std::uint64_t batch, std::uint64_t bytes, Duration wait) {
     const std::uint64_t nanoseconds =
-        capped_at_limit(static_cast<std::uint64_t>(wait.count()) * 1000, info_->Config->MaxRequestExpires);
+        capped_at_limit(static_cast<std::uint64_t>(wait.count()) * 1000, consumer_info_->Config->MaxRequestExpires);
     // With both no_wait and expires, the server waits for the first message, but not for the batch to fill.
     const std::string request = R"({"no_wait":true,"batch":)" + std::to_string(batch) + R"(,"max_bytes":)" +
                                 std::to_string(bytes) + R"(,"expires":)" + std::to_string(nanoseconds) + '}';
-    require_nats(api_.natsConnection_PublishRequestString(
+    require_nats_ok(api_.natsConnection_PublishRequestString(
         group_.connection(), pull_subject_.c_str(), inbox_.subject(++last_request_number_).c_str(), request.c_str()));
     const Duration grace = std::min<Duration>(settings_.timeout, std::chrono::seconds{1});
     std::optional<std::uint64_t> status;
     const std::size_t full = unacknowledged_.size() + batch;
-    for (Countdown time{wait + grace}; !status && unacknowledged_.size() < full && !time.over();
-         group_.require_health()) {
-      for (NatsArrival& one : inbox_.take(std::min(time.left(), kBrief * 5))) {
+    for (Countdown time{wait + grace}; !status && unacknowledged_.size() < full && !time.has_expired();
+         group_.require_healthy_connection()) {
+      for (NatsMessageOrStatus& one : inbox_.take(std::min(time.left(), kShortPullWait * 5))) {
         if (!one.reply.empty()) {
           unacknowledged_.push_back(std::move(one));
           time = Countdown{grace};
@@ -216,59 +216,62 @@ class NatsConsumer final : public IConsumer {
   }
 
   /// Throws unless it is one of the ordinary ends of a request. The next connection reads the group's limits anew.
-  [[nodiscard]] std::uint64_t handle_end_of_request(const NatsArrival& end) const {
+  [[nodiscard]] std::uint64_t handle_end_of_request(const NatsMessageOrStatus& end) const {
     if (end.status == 404 || end.status == 408 || end.description == "Batch Completed") return 0;
-    if (end.description == "Message Size Exceeds MaxBytes") return kTooLarge;
-    static_cast<void>(group_.ask());  // Asking gives the better reason for a group that is gone.
+    if (end.description == "Message Size Exceeds MaxBytes") return kStatusExceedsMaxBytes;
+    static_cast<void>(group_.fetch_info());  // Asking gives the better reason for a group that is gone.
     throw TransportError("group '" + group_.name() + "': " + std::to_string(end.status) + " " + end.description);
   }
 
-  void note_batch() {
-    std::vector<NatsDeliveryMetadata> numbers;
-    numbers.reserve(unacknowledged_.size());
-    for (const NatsArrival& one : unacknowledged_) numbers.push_back(one.numbers);
-    read_position_.pass(numbers);
-    pending_ = numbers.back().pending;
+  void note_fetched_batch() {
+    std::vector<NatsDeliveryMetadata> metadata;
+    metadata.reserve(unacknowledged_.size());
+    for (const NatsMessageOrStatus& one : unacknowledged_) metadata.push_back(one.metadata);
+    read_position_.note_received(metadata);
+    pending_message_count_ = metadata.back().pending;
     caught_up_ = lag() == 0U;
     stalled_ = false;
     stall_deadline_ = Countdown{settings_.timeout};
-    const auto earlier = [](const auto& a, const auto& b) { return a.numbers.in_stream < b.numbers.in_stream; };
+    const auto earlier = [](const auto& a, const auto& b) {
+      return a.metadata.stream_sequence < b.metadata.stream_sequence;
+    };
     if (!std::is_sorted(unacknowledged_.begin(), unacknowledged_.end(), earlier))
       std::sort(unacknowledged_.begin(), unacknowledged_.end(), earlier);
   }
 
   void note_empty_fetch() {
-    const std::uint64_t delivered = info_->Delivered.Consumer;
-    ask_group();
-    read_position_.note_idle(*info_);
-    caught_up_ = info_->NumPending == 0;
+    const std::uint64_t delivered = consumer_info_->Delivered.Consumer;
+    refresh_consumer_info();
+    read_position_.note_idle(*consumer_info_);
+    caught_up_ = consumer_info_->NumPending == 0;
     next_group_query_ = Countdown{settings_.timeout};
-    if (caught_up_ || info_->Delivered.Consumer != delivered) stall_deadline_ = Countdown{settings_.timeout};
-    stalled_ = !caught_up_ && stall_deadline_.over();
+    if (caught_up_ || consumer_info_->Delivered.Consumer != delivered) stall_deadline_ = Countdown{settings_.timeout};
+    stalled_ = !caught_up_ && stall_deadline_.has_expired();
   }
 
-  void answer(std::size_t count, const char* word) {
-    for (const NatsArrival& one : std::span(unacknowledged_).first(count))
-      require_nats(api_.natsConnection_PublishString(group_.connection(), one.reply.c_str(), word));
+  void reply_to_first_messages(std::size_t count, const char* word) {
+    for (const NatsMessageOrStatus& one : std::span(unacknowledged_).first(count))
+      require_nats_ok(api_.natsConnection_PublishString(group_.connection(), one.reply.c_str(), word));
   }
 
-  static constexpr std::uint64_t kTooLarge = 409;
-  static constexpr std::int64_t kMostRedeliveries = 10'000;  ///< The largest in_flight.
+  static constexpr std::uint64_t kStatusExceedsMaxBytes = 409;
+  static constexpr std::int64_t kMaxRedeliveriesPerFetch = 10'000;  ///< The largest in_flight.
 
   const NatsApi& api_{libnats()};
   const Settings& settings_;
-  NatsGroup group_;
-  NatsInbox<NatsArrival> inbox_;
-  NatsPlace read_position_{settings_, group_};
-  NatsGroup::Info info_{read_position_.open()};
-  std::uint64_t pending_{info_->NumPending};  ///< The server's last count of messages that wait for the group.
+  NatsDurableConsumer group_;
+  NatsReplyInbox<NatsMessageOrStatus> inbox_;
+  NatsReadPosition read_position_{settings_, group_};
+  NatsDurableConsumer::Info consumer_info_{read_position_.open()};
+  std::uint64_t pending_message_count_{
+      consumer_info_->NumPending};  ///< The server's last count of messages that wait for the group.
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
-  std::vector<NatsArrival> unacknowledged_;  ///< The list keeps the last receive() until that is acknowledged.
+  std::vector<NatsMessageOrStatus> unacknowledged_;  ///< The list keeps the last receive() until that is acknowledged.
   std::size_t last_request_number_{0};
   std::size_t store_capacity_left_{SIZE_MAX};
   std::optional<Countdown> redelivery_wait_;
   Countdown next_group_query_{Duration{0}};
-  Countdown slow_caller_timer_{Duration{0}};
+  Countdown fall_behind_deadline_{Duration{0}};
   Countdown stall_deadline_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.
   bool caught_up_{false};
   bool stalled_{false};
@@ -278,7 +281,7 @@ class NatsConsumer final : public IConsumer {
 }  // namespace
 
 std::unique_ptr<IConsumer> connect_nats_consumer(const Settings& settings) {
-  return connect_to_any<IConsumer, NatsConsumer>(settings);
+  return connect_to_any_host<IConsumer, NatsConsumer>(settings);
 }
 
 }  // namespace waybill::brokers

@@ -11,14 +11,14 @@
 namespace waybill::brokers {
 namespace {
 
-struct NatsExaminer {
-  NatsExaminer(const Settings& settings, const Host& host) : connection(connect_nats(settings, host)) {}
+struct NatsStreamLister {
+  NatsStreamLister(const Settings& settings, const Host& host) : connection(connect_nats(settings, host)) {}
 
   /// The answer is empty if nobody serves JetStream's API.
   [[nodiscard]] std::string list_streams(Duration timeout) {
-    require_nats(libnats().natsConnection_PublishRequestString(connection.get(), "$JS.API.STREAM.LIST",
-                                                               answers.subject(1).c_str(), ""));
-    for (const Countdown time{timeout}; !time.over();) {
+    require_nats_ok(libnats().natsConnection_PublishRequestString(connection.get(), "$JS.API.STREAM.LIST",
+                                                                  answers.subject(1).c_str(), ""));
+    for (const Countdown time{timeout}; !time.has_expired();) {
       if (std::vector<std::string> all = answers.take(std::chrono::milliseconds{20}); !all.empty()) return all.front();
       if (const std::string why = nats_last_error(connection.get()); !why.empty()) throw TransportError(why);
     }
@@ -26,15 +26,16 @@ struct NatsExaminer {
   }
 
   NatsOwned<natsConnection> connection;
-  NatsInbox<std::string> answers{connection.get(), [](natsMsg* message) { return std::string{nats_body(message)}; }};
+  NatsReplyInbox<std::string> answers{connection.get(),
+                                      [](natsMsg* message) { return std::string{nats_body(message)}; }};
 };
 
-std::vector<std::string_view> nats_elements(std::string_view array) {
+std::vector<std::string_view> nats_json_elements(std::string_view array) {
   return split_array(array.starts_with('[') ? array : "[]", SIZE_MAX);
 }
 
 /// Returns whether a stream's subject may match what the address becomes. A placeholder can stand for several tokens.
-bool nats_may_take(std::string_view subject, std::string_view address) {
+bool nats_subject_may_match(std::string_view subject, std::string_view address) {
   while (!subject.empty() && !address.empty()) {
     const std::string_view theirs = detail::cut_word(subject, '.');
     const std::string_view ours = detail::cut_word(address, '.');
@@ -47,12 +48,12 @@ bool nats_may_take(std::string_view subject, std::string_view address) {
   return subject.empty() && address.empty();
 }
 
-void examine_nats_stream(std::string_view config, Durability& report) {
-  const auto has = [&](const char* name, std::string_view value) { return nats_member(config, name) == value; };
+void examine_nats_stream(std::string_view config, DurabilityReport& report) {
+  const auto has = [&](const char* name, std::string_view value) { return nats_json_member(config, name) == value; };
   const auto limits = [&](const char* name) {
-    return detail::parse_number<std::int64_t>(nats_member(config, name)).value_or(0) > 0;
+    return detail::parse_number<std::int64_t>(nats_json_member(config, name)).value_or(0) > 0;
   };
-  const std::string stream = "stream " + std::string{nats_member(config, "name")};
+  const std::string stream = "stream " + std::string{nats_json_member(config, "name")};
   if (has("storage", R"("memory")"))
     report.warn(stream + " has memory storage, so a restart loses its messages", "create it with file storage");
   if (has("discard", R"("old")") && (limits("max_msgs") || limits("max_bytes")))
@@ -68,22 +69,23 @@ void examine_nats_stream(std::string_view config, Durability& report) {
 
 }  // namespace
 
-void examine_nats(const Settings& settings, Durability& report) {
-  const std::string answer = connect_to_any<NatsExaminer, NatsExaminer>(settings)->list_streams(settings.timeout);
-  if (answer.empty() || !nats_member(answer, "error").empty())
+void check_nats_durability(const Settings& settings, DurabilityReport& report) {
+  const std::string answer =
+      connect_to_any_host<NatsStreamLister, NatsStreamLister>(settings)->list_streams(settings.timeout);
+  if (answer.empty() || !nats_json_member(answer, "error").empty())
     return report.warn("JetStream does not run for this account, so no event can be confirmed", "enable JetStream");
-  const std::vector<std::string_view> streams = nats_elements(nats_member(answer, "streams"));
+  const std::vector<std::string_view> streams = nats_json_elements(nats_json_member(answer, "streams"));
   const auto is_ours = [&](std::string_view subject) {
-    return subject.starts_with('"') && nats_may_take(json_unquote(subject), settings.path);
+    return subject.starts_with('"') && nats_subject_may_match(json_unquote(subject), settings.path);
   };
   bool has_stream = false;
   for (const std::string_view stream : streams) {
-    const std::string_view config = nats_member(stream, "config");
-    if (std::ranges::none_of(nats_elements(nats_member(config, "subjects")), is_ours)) continue;
+    const std::string_view config = nats_json_member(stream, "config");
+    if (std::ranges::none_of(nats_json_elements(nats_json_member(config, "subjects")), is_ours)) continue;
     has_stream = true;
     examine_nats_stream(config, report);
   }
-  if (detail::parse_number<std::size_t>(nats_member(answer, "total")) > streams.size())
+  if (detail::parse_number<std::size_t>(nats_json_member(answer, "total")) > streams.size())
     report.note("only its first " + std::to_string(streams.size()) + " streams were examined");
   else if (!has_stream)
     report.note("no stream takes the URL's subject yet, so none was examined");

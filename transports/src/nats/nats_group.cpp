@@ -11,9 +11,9 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr std::string_view kNatsStreamInfo = "$JS.API.STREAM.INFO.";
+constexpr std::string_view kStreamInfoSubjectPrefix = "$JS.API.STREAM.INFO.";
 
-std::vector<std::string> nats_texts(std::string_view array) {
+std::vector<std::string> nats_json_strings(std::string_view array) {
   std::vector<std::string> texts;
   for (const std::string_view one : split_array(array.starts_with('[') ? array : "[]", SIZE_MAX))
     if (one.starts_with('"')) texts.push_back(json_unquote(one));
@@ -21,7 +21,7 @@ std::vector<std::string> nats_texts(std::string_view array) {
 }
 
 /// Returns whether every subject that `narrow` matches is matched by `wide`.
-bool nats_covers(std::string_view wide, std::string_view narrow) {
+bool nats_filter_covers(std::string_view wide, std::string_view narrow) {
   while (!wide.empty() && !narrow.empty()) {
     const std::string_view ours = cut_word(wide, '.');
     const std::string_view theirs = cut_word(narrow, '.');
@@ -33,102 +33,108 @@ bool nats_covers(std::string_view wide, std::string_view narrow) {
 
 }  // namespace
 
-NatsGroup::NatsGroup(const Settings& settings, const Host& host)
+NatsDurableConsumer::NatsDurableConsumer(const Settings& settings, const Host& host)
     : settings_(settings), connection_(connect_nats(settings, host)), answers_(connection(), [](natsMsg* message) {
         return Answer{nats_request_number(message), std::string{nats_body(message)}};
       }) {
   jsOptions options;
   api_.jsOptions_Init(&options);
-  options.Wait = whole_milliseconds(settings.timeout);
-  context_ = make_nats("no JetStream", api_.jsCtx_Destroy, api_.natsConnection_JetStream, connection(), &options);
+  options.Wait = ceil_milliseconds(settings.timeout);
+  context_ =
+      create_nats_object("no JetStream", api_.jsCtx_Destroy, api_.natsConnection_JetStream, connection(), &options);
   stream_ = find_stream();
 }
 
 /// Returns nullopt if the subject is forbidden. The server then sends an error in place of an answer.
-std::optional<std::string> NatsGroup::request(const std::string& subject, const std::string& body) {
-  require_nats(api_.natsConnection_PublishRequestString(connection(), subject.c_str(),
-                                                        answers_.subject(++requests_).c_str(), body.c_str()));
-  for (const Countdown time{settings_.timeout}; !time.over(); require_health()) {
+std::optional<std::string> NatsDurableConsumer::request(const std::string& subject, const std::string& body) {
+  require_nats_ok(api_.natsConnection_PublishRequestString(
+      connection(), subject.c_str(), answers_.subject(++last_request_number_).c_str(), body.c_str()));
+  for (const Countdown time{settings_.timeout}; !time.has_expired(); require_healthy_connection()) {
     for (Answer& answer : answers_.take(std::chrono::milliseconds{20}))
-      if (answer.number == requests_) return std::move(answer.body);
+      if (answer.number == last_request_number_) return std::move(answer.body);
     if (nats_last_error(connection()).ends_with('"' + subject + '"')) return std::nullopt;
   }
-  throw TransportError(silence());
+  throw TransportError(timeout_text());
 }
 
-std::string NatsGroup::silence() const { return "no answer within " + format_duration(settings_.timeout); }
+std::string NatsDurableConsumer::timeout_text() const {
+  return "no answer within " + format_duration(settings_.timeout);
+}
 
-void NatsGroup::require_health() const {
+void NatsDurableConsumer::require_healthy_connection() const {
   const std::string why = nats_last_error(connection());
-  if (!why.empty() && why.find(kNatsStreamInfo) == std::string::npos) throw TransportError(why);
+  if (!why.empty() && why.find(kStreamInfoSubjectPrefix) == std::string::npos) throw TransportError(why);
   if (api_.natsConnection_IsClosed(connection())) throw TransportError("the connection is lost");
 }
 
-std::string NatsGroup::find_stream() {
+std::string NatsDurableConsumer::find_stream() {
   std::string question = R"({"subject":")";
   for (const char c : settings_.path) question.append(c == '"' || c == '\\' ? "\\" : "") += c;
   const std::string answer = request("$JS.API.STREAM.NAMES", question + R"("})").value_or("");
-  require_health();
+  require_healthy_connection();
   if (answer.empty()) throw TransportError("no JetStream: the server does not run it for this account");
-  const std::vector<std::string> names = nats_texts(nats_member(answer, "streams"));
+  const std::vector<std::string> names = nats_json_strings(nats_json_member(answer, "streams"));
   if (names.size() == 1) return names[0];
   throw TransportError("subject '" + settings_.path +
                        "': " + (names.empty() ? "no stream has it" : "several streams have it"));
 }
 
-std::optional<NatsStream> NatsGroup::stream() {
-  const auto answer = may_ask_stream_ ? request(std::string{kNatsStreamInfo} + stream_, "") : std::nullopt;
-  may_ask_stream_ = answer.has_value();
+std::optional<NatsStreamInfo> NatsDurableConsumer::stream() {
+  const auto answer =
+      may_query_stream_info_ ? request(std::string{kStreamInfoSubjectPrefix} + stream_, "") : std::nullopt;
+  may_query_stream_info_ = answer.has_value();
   if (!answer) return std::nullopt;
-  const std::string_view created = nats_member(*answer, "created");
+  const std::string_view created = nats_json_member(*answer, "created");
   if (!created.starts_with('"')) throw TransportError("stream '" + stream_ + "' is missing or not available");
-  const std::string_view config = nats_member(*answer, "config");
-  const std::string_view state = nats_member(*answer, "state");
-  const std::vector<std::string> subjects = nats_texts(nats_member(config, "subjects"));
-  const bool has_only_those =
-      !subjects.empty() && nats_member(config, "sources").empty() && nats_member(config, "subject_transform").empty();
-  const auto is_wanted = [&](const std::string& subject) { return nats_covers(settings_.path, subject); };
-  return NatsStream{json_unquote(created), number_in(nats_member(state, "first_seq")),
-                    number_in(nats_member(state, "num_deleted")), nats_member(config, "retention") == R"("limits")",
-                    has_only_those && std::all_of(subjects.begin(), subjects.end(), is_wanted)};
+  const std::string_view config = nats_json_member(*answer, "config");
+  const std::string_view state = nats_json_member(*answer, "state");
+  const std::vector<std::string> subjects = nats_json_strings(nats_json_member(config, "subjects"));
+  const bool has_only_those = !subjects.empty() && nats_json_member(config, "sources").empty() &&
+                              nats_json_member(config, "subject_transform").empty();
+  const auto is_wanted = [&](const std::string& subject) { return nats_filter_covers(settings_.path, subject); };
+  return NatsStreamInfo{json_unquote(created), leading_number_or_zero(nats_json_member(state, "first_seq")),
+                        leading_number_or_zero(nats_json_member(state, "num_deleted")),
+                        nats_json_member(config, "retention") == R"("limits")",
+                        has_only_those && std::all_of(subjects.begin(), subjects.end(), is_wanted)};
 }
 
-NatsGroup::Info NatsGroup::checked(natsStatus status, jsConsumerInfo* info) const {
+NatsDurableConsumer::Info NatsDurableConsumer::validated_consumer_info(natsStatus status, jsConsumerInfo* info) const {
   Info owned{info, api_.jsConsumerInfo_Destroy};
-  if (status != NATS_OK) require_health();
-  if (status == NATS_TIMEOUT) throw TransportError(silence());
-  require_nats(status, "group '" + name_ + "'");
+  if (status != NATS_OK) require_healthy_connection();
+  if (status == NATS_TIMEOUT) throw TransportError(timeout_text());
+  require_nats_ok(status, "group '" + name_ + "'");
   if (owned->Config == nullptr) throw TransportError("group '" + name_ + "' has no configuration");
   if (const char* filter = owned->Config->FilterSubject; filter != nullptr && *filter != 0 && filter != settings_.path)
-    refuse_subject(filter);
+    throw_filter_mismatch(filter);
   return owned;
 }
 
-void NatsGroup::refuse_subject(const std::string& filter) const {
+void NatsDurableConsumer::throw_filter_mismatch(const std::string& filter) const {
   throw TransportError("group '" + name_ + "' reads the subject '" + filter + "'; name another group");
 }
 
 // The client library does not know the list that servers have since 2.10.
-void NatsGroup::require_own_subject() {
+void NatsDurableConsumer::require_matching_filter() {
   const std::string answer = request("$JS.API.CONSUMER.INFO." + stream_ + '.' + name_, "").value_or("");
-  for (const std::string& filter : nats_texts(nats_member(nats_member(answer, "config"), "filter_subjects")))
-    if (filter != settings_.path) refuse_subject(filter);
+  for (const std::string& filter :
+       nats_json_strings(nats_json_member(nats_json_member(answer, "config"), "filter_subjects")))
+    if (filter != settings_.path) throw_filter_mismatch(filter);
 }
 
-NatsGroup::Info NatsGroup::find() const {
+NatsDurableConsumer::Info NatsDurableConsumer::find() const {
   jsConsumerInfo* info = nullptr;
   const natsStatus status =
       api_.js_GetConsumerInfo(&info, context_.get(), stream_.c_str(), name_.c_str(), nullptr, nullptr);
-  return status == NATS_NOT_FOUND ? Info{nullptr, api_.jsConsumerInfo_Destroy} : checked(status, info);
+  return status == NATS_NOT_FOUND ? Info{nullptr, api_.jsConsumerInfo_Destroy} : validated_consumer_info(status, info);
 }
 
-NatsGroup::Info NatsGroup::ask() const {
+NatsDurableConsumer::Info NatsDurableConsumer::fetch_info() const {
   Info info = find();
   if (!info) throw TransportError("group '" + name_ + "' or its stream '" + stream_ + "' was deleted");
   return info;
 }
 
-NatsGroup::Info NatsGroup::create(std::uint64_t start) const {
+NatsDurableConsumer::Info NatsDurableConsumer::create(std::uint64_t start) const {
   jsConsumerConfig config;
   api_.jsConsumerConfig_Init(&config);
   config.Durable = name_.c_str();
@@ -140,8 +146,9 @@ NatsGroup::Info NatsGroup::create(std::uint64_t start) const {
   jsConsumerInfo* info = nullptr;
   jsErrCode code{};
   const natsStatus status = api_.js_AddConsumer(&info, context_.get(), stream_.c_str(), &config, nullptr, &code);
-  if (code == JSConsumerExistingActiveErr || code == JSConsumerNameExistErr) return ask();  // Another was quicker.
-  return checked(status, info);
+  if (code == JSConsumerExistingActiveErr || code == JSConsumerNameExistErr)
+    return fetch_info();  // Another was quicker.
+  return validated_consumer_info(status, info);
 }
 
 }  // namespace waybill::brokers

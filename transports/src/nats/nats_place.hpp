@@ -14,28 +14,28 @@ namespace waybill::brokers {
 
 /// Holds what the server says about one delivery.
 struct NatsDeliveryMetadata {
-  std::uint64_t in_stream{0};
-  std::uint64_t in_group{0};  ///< Counts redeliveries, too.
-  bool again{false};
+  std::uint64_t stream_sequence{0};
+  std::uint64_t consumer_sequence{0};  ///< Counts redeliveries, too.
+  bool is_redelivery{false};
   std::uint64_t pending{0};  ///< The number of further messages that were waiting for the group.
 };
 
 /// Thread-compatible. Its methods throw TransportError.
-class NatsPlace {
+class NatsReadPosition {
  public:
   /// Both must outlive it.
-  NatsPlace(const Settings& settings, NatsGroup& group);
+  NatsReadPosition(const Settings& settings, NatsDurableConsumer& group);
 
   /// Finds the group, or creates it where the checkpoint says that it stood.
-  [[nodiscard]] NatsGroup::Info open();
+  [[nodiscard]] NatsDurableConsumer::Info open();
   /// Takes the group's state after the wait in which an earlier reader's messages have become due again.
-  void inherit(const jsConsumerInfo& info);
+  void expect_inherited_redeliveries(const jsConsumerInfo& info);
   /// Returns how many of those redeliveries have not come yet.
   [[nodiscard]] std::uint64_t expected_redeliveries() const noexcept { return expected_redeliveries_; }
   /// Notes that nobody has asked for messages for a while.
-  void fall_behind() noexcept { has_fallen_behind_ = true; }
+  void note_fallen_behind() noexcept { has_fallen_behind_ = true; }
   /// Notes that these messages have come. There must be at least one.
-  void pass(std::span<const NatsDeliveryMetadata> batch);
+  void note_received(std::span<const NatsDeliveryMetadata> batch);
   /// Notes that no message has come, and that the server has then reported this state.
   void note_idle(const jsConsumerInfo& info);
   /// Notes that the messages before this sequence number are acknowledged, or for nullopt all that have come.
@@ -46,23 +46,22 @@ class NatsPlace {
 
  private:
   /// Returns the sequence number up to which the stream has nothing left, as far as that is known.
-  [[nodiscard]] std::uint64_t last_removed() const;
+  [[nodiscard]] std::uint64_t last_removed_sequence() const;
   void advance_and_detect_gap(std::uint64_t to, std::uint64_t fresh, bool alone);
   void stop_expecting_redeliveries(const jsConsumerInfo& info, std::uint64_t held);
-  void lose(std::optional<std::uint64_t> count, const std::string& why);
+  void add_loss(std::optional<std::uint64_t> count, const std::string& why);
   void record_retention_loss(std::optional<std::uint64_t> count);
-  void save();
+  void update_checkpoint_text();
 
   const Settings& settings_;
-  NatsGroup& group_;
+  NatsDurableConsumer& group_;
   // These four are the checkpoint.
-  std::uint64_t delivered_{0};              ///< The group's count of deliveries.
-  std::uint64_t highest_seen_sequence_{0};  ///< The highest sequence number that the group has come to.
-  std::uint64_t acknowledged_{0};           ///< Nothing up to this sequence number is needed any more.
-  std::string stream_creation_time_;        ///< The stream's time of creation, or empty if that is unknown.
-  std::optional<NatsStream> stream_;
-  std::uint64_t deleted_before_group_{
-      0};  ///< The messages that were deleted before the group existed, and are no loss.
+  std::uint64_t consumer_delivery_count_{0};  ///< The group's count of deliveries.
+  std::uint64_t highest_seen_sequence_{0};    ///< The highest sequence number that the group has come to.
+  std::uint64_t acknowledged_sequence_{0};    ///< Nothing up to this sequence number is needed any more.
+  std::string stream_creation_time_;          ///< The stream's time of creation, or empty if that is unknown.
+  std::optional<NatsStreamInfo> stream_info_;
+  std::uint64_t excused_deletions_{0};  ///< The messages that were deleted before the group existed, and are no loss.
   std::uint64_t expected_redeliveries_{0};
   bool has_fallen_behind_{true};      ///< Messages may have waited long enough to be removed.
   bool group_skips_messages_{false};  ///< The group was made to skip messages.

@@ -18,7 +18,7 @@
 namespace waybill::brokers {
 namespace {
 
-constexpr const char* kWhereNumberIs =
+constexpr const char* kEventNumberLocationHint =
     "say where it is with the URL's option accept=debezium, accept=minimal, number={header.NAME}, number={key} or "
     "number={body.PATH}";
 
@@ -29,7 +29,7 @@ Settings scan_settings(const Url& url) {
       throw ConfigError("the whole topic is read, without a group; leave out the option " + option);
   Settings settings = settings_of(kafka_broker(), Role::consumer, url);
   if (settings.options.text("accept") == "any" && settings.options.text("number").empty())
-    throw ConfigError(std::string{"accept=any finds no event number; "} + kWhereNumberIs);
+    throw ConfigError(std::string{"accept=any finds no event number; "} + kEventNumberLocationHint);
   run_password_command(settings);
   return settings;
 }
@@ -67,7 +67,9 @@ class TopicArrivals final : public IArrivals {
     try {
       const Url url = Url::parse(text);
       const NameTemplate topic{std::string_view{url.path}.substr(url.path.empty() ? 0 : 1)};
-      if (topic.names("{routing_key}") || topic.names("{origin}") || topic.names("{delivery}")) return unknown;
+      if (topic.has_placeholder("{routing_key}") || topic.has_placeholder("{origin}") ||
+          topic.has_placeholder("{delivery}"))
+        return unknown;
       return [topic, read = detail::split_at(',', settings_.path),
               if_read = share_a_broker(url, url_) ? Reach::here : Reach::unknown](const Event& event) {
         return std::ranges::find(read, topic.fill(event, {})) != read.end() ? if_read : Reach::elsewhere;
@@ -82,7 +84,7 @@ class TopicArrivals final : public IArrivals {
   void read() {
     std::uint64_t numberless = 0;
     coverage_ = scan_->read([&](const Message& message) {
-      if (std::string number = number_of(message); !number.empty())
+      if (std::string number = event_number_of(message); !number.empty())
         sorted_event_numbers_.add(std::move(number));
       else
         ++numberless;
@@ -90,21 +92,22 @@ class TopicArrivals final : public IArrivals {
     scan_.reset();
     next_sorted_number_ = sorted_event_numbers_.next();
     if (numberless == 0) return;
-    const std::string text = "found no event number in " + counted(numberless, "record") + "; " + kWhereNumberIs;
+    const std::string text =
+        "found no event number in " + counted(numberless, "record") + "; " + kEventNumberLocationHint;
     if (!next_sorted_number_) throw ConfigError(text);
     coverage_.notes.push_back(text);
   }
 
   /// A record that lacks what the URL names may be a CloudEvent, as in a topic whose sender was replaced.
-  [[nodiscard]] std::string number_of(const Message& message) const {
-    if (std::string number = mapped_number(message); !number.empty()) return number;
+  [[nodiscard]] std::string event_number_of(const Message& message) const {
+    if (std::string number = event_number_by_url_options(message); !number.empty()) return number;
     std::string number = number_from_headers_.fill(message, {});
     if (number.empty() && content_type_of(kafka_broker().binding, message).starts_with("application/cloudevents"))
       number = number_from_body_.fill(message, message.body);
     return truncate_with_hash(std::move(number));
   }
 
-  [[nodiscard]] std::string mapped_number(const Message& message) const {
+  [[nodiscard]] std::string event_number_by_url_options(const Message& message) const {
     try {
       return mapping_.takes_any() ? mapping_.event_of(message, {}).event_no : std::string{};
     } catch (const InvalidEvent&) {

@@ -11,7 +11,7 @@
 namespace waybill::brokers {
 namespace {
 
-std::string partition_text(const PartitionName& name) {
+std::string partition_text(const TopicPartition& name) {
   return "partition " + std::to_string(name.second) + " of topic '" + name.first + "'";
 }
 
@@ -44,24 +44,24 @@ void TopicScan::add_topic(const std::string& name) {
   KafkaOwned<rd_kafka_topic_t> topic = topic_named(name);
   if (!topic || name.empty()) throw ConfigError("'" + name + "' is not the name of a topic");
   const Metadata cluster = metadata(topic.get());
-  for (const auto& found : elements(cluster->topics, cluster->topic_cnt)) {
+  for (const auto& found : c_array_span(cluster->topics, cluster->topic_cnt)) {
     if (found.err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) throw ConfigError("there is no topic '" + name + "'");
     if (found.err != RD_KAFKA_RESP_ERR_NO_ERROR)
       throw TransportError("topic '" + name + "': " + api_.rd_kafka_err2str(found.err));
-    for (const auto& partition : elements(found.partitions, found.partition_cnt)) partitions_[{name, partition.id}];
+    for (const auto& partition : c_array_span(found.partitions, found.partition_cnt)) partitions_[{name, partition.id}];
   }
   topics_.emplace(name, std::move(topic));
 }
 
-PartitionPlaces TopicScan::ask_for_starts() const {
-  std::vector<PartitionName> names;
+PositionsByPartition TopicScan::query_start_offsets() const {
+  std::vector<TopicPartition> names;
   names.reserve(partitions_.size());
   for (const auto& [name, partition] : partitions_) names.push_back(name);
   return GroupOffsets(handle_, {}, settings_.timeout).start_or_end_positions(names, false);
 }
 
 void TopicScan::start() {
-  const PartitionPlaces starts = ask_for_starts();
+  const PositionsByPartition starts = query_start_offsets();
   queue_.reset(api_.rd_kafka_queue_new(handle_));
   for (auto& [name, partition] : partitions_) {
     if (!starts.contains(name)) throw TransportError("can't find where " + partition_text(name) + " begins");
@@ -78,12 +78,12 @@ Coverage TopicScan::read(const Visitor& visit) {
   Countdown progress_deadline{settings_.timeout};
   bool was_flowing = false;
   for (std::size_t unfinished = partitions_.size(); unfinished > 0;) {
-    if (progress_deadline.over()) throw TransportError(stall());
+    if (progress_deadline.has_expired()) throw TransportError(stall_reason());
     const KafkaOwned<rd_kafka_message_t> record{api_.rd_kafka_consume_queue(queue_.get(), 5),
                                                 api_.rd_kafka_message_destroy};
     if (!record) {
       // Once its queue was full, the library stops fetching for a second, unless a request to the leader wakes it.
-      if (std::exchange(was_flowing, false)) (void)ask_for_starts();
+      if (std::exchange(was_flowing, false)) (void)query_start_offsets();
       api_.rd_kafka_poll(handle_, 0);
       continue;
     }
@@ -91,11 +91,11 @@ Coverage TopicScan::read(const Visitor& visit) {
     // The library would go on behind records that it can't decode, and their events would seem to be missing.
     if (record->err != RD_KAFKA_RESP_ERR_NO_ERROR && record->err != RD_KAFKA_RESP_ERR__PARTITION_EOF)
       throw TransportError("can't read '" + settings_.path + "': " + api_.rd_kafka_message_errstr(record.get()));
-    const PartitionName name{api_.rd_kafka_topic_name(record->rkt), record->partition};
+    const TopicPartition name{api_.rd_kafka_topic_name(record->rkt), record->partition};
     Partition& partition = partitions_.at(name);
     if (partition.next >= partition.end) continue;
     advance(name, partition, *record);
-    if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) visit(content_of(*record));
+    if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) visit(message_from_record(*record));
     if (partition.next >= partition.end) --unfinished;
     progress_deadline = Countdown{settings_.timeout};
   }
@@ -103,7 +103,7 @@ Coverage TopicScan::read(const Visitor& visit) {
 }
 
 // The library reports an end at the first open transaction, but committed records may lie behind that.
-void TopicScan::advance(const PartitionName& name, Partition& partition, const rd_kafka_message_t& record) const {
+void TopicScan::advance(const TopicPartition& name, Partition& partition, const rd_kafka_message_t& record) const {
   if (partition.end == INT64_MAX) {
     std::int64_t low = 0;
     const auto code =
@@ -111,16 +111,16 @@ void TopicScan::advance(const PartitionName& name, Partition& partition, const r
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR || partition.end < 0)
       throw TransportError("can't find where " + partition_text(name) + " ends");
   }
-  if (record.offset > partition.next) partition.has_gaps = true;
+  if (record.offset > partition.next) partition.has_offset_gaps = true;
   partition.next = record.offset;
   if (record.err == RD_KAFKA_RESP_ERR__PARTITION_EOF) return;
   ++partition.next;
   const std::chrono::milliseconds time{api_.rd_kafka_message_timestamp(&record, nullptr)};
   const bool is_time = time.count() > 0 && time < std::chrono::floor<std::chrono::milliseconds>(Duration::max());
-  if (!partition.first_time && is_time) partition.first_time = Timestamp{time};
+  if (!partition.first_record_time && is_time) partition.first_record_time = Timestamp{time};
 }
 
-std::string TopicScan::stall() const {
+std::string TopicScan::stall_reason() const {
   const auto stuck = std::find_if(partitions_.begin(), partitions_.end(),
                                   [](const auto& one) { return one.second.next < one.second.end; });
   return partition_text(stuck->first) + " can't be read beyond offset " + std::to_string(stuck->second.next) +
@@ -134,16 +134,16 @@ Coverage TopicScan::coverage() const {
   Coverage known;
   std::set<std::string> asked;
   for (const auto& [name, partition] : partitions_) {
-    if (partition.has_gaps && asked.insert(name.first).second) {
+    if (partition.has_offset_gaps && asked.insert(name.first).second) {
       const std::string policy = cluster_setting(RD_KAFKA_RESOURCE_TOPIC, name.first, "cleanup.policy");
       if (policy != "delete")
         return {Timestamp::max(), "topic '" + name.first + "' may have lost records to compaction" +
                                       (policy.empty() ? " (its cleanup.policy can't be read)" : "")};
     }
-    const Timestamp from = partition.first_time.value_or(Timestamp::max());
+    const Timestamp from = partition.first_record_time.value_or(Timestamp::max());
     if (partition.first == 0 || known.complete_from >= from) continue;
     known = {from, partition_text(name) + " has deleted its records" +
-                       (partition.first_time ? " before " + format_short(from) + " UTC" : "")};
+                       (partition.first_record_time ? " before " + format_short(from) + " UTC" : "")};
     known.has_deleted = true;
   }
   return known;

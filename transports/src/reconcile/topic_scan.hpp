@@ -29,20 +29,20 @@ class TopicScan final : private KafkaClient {
     std::int64_t first{0};
     std::int64_t next{0};
     std::int64_t end{INT64_MAX};  ///< The high watermark at the first answer.
-    bool has_gaps{false};
-    std::optional<Timestamp> first_time{};
+    bool has_offset_gaps{false};
+    std::optional<Timestamp> first_record_time{};
   };
 
   void add_topic(const std::string& name);
-  [[nodiscard]] PartitionPlaces ask_for_starts() const;
+  [[nodiscard]] PositionsByPartition query_start_offsets() const;
   void start();
-  void advance(const PartitionName& name, Partition& partition, const rd_kafka_message_t& record) const;
-  [[nodiscard]] std::string stall() const;
+  void advance(const TopicPartition& name, Partition& partition, const rd_kafka_message_t& record) const;
+  [[nodiscard]] std::string stall_reason() const;
   [[nodiscard]] Coverage coverage() const;
 
   std::map<std::string, KafkaOwned<rd_kafka_topic_t>> topics_;
   KafkaOwned<rd_kafka_queue_t> queue_{nullptr, api_.rd_kafka_queue_destroy};
-  std::map<PartitionName, Partition> partitions_;
+  std::map<TopicPartition, Partition> partitions_;
 };
 
 }  // namespace waybill::brokers

@@ -28,9 +28,9 @@ constexpr std::array<OptionSpec, 3> kStreamOptions{{
 }};
 
 constexpr std::string_view kBodyField = "data";
-constexpr std::chrono::seconds kLongestWait{1};
+constexpr std::chrono::seconds kMaxWaitCommandTimeout{1};
 /// Redis takes no lower value for client-query-buffer-limit.
-constexpr std::size_t kLeastBufferLimit = std::size_t{1} << 20U;
+constexpr std::size_t kMinQueryBufferLimitBytes = std::size_t{1} << 20U;
 
 /// Redis buffers one argument at a time, with its line end.
 std::size_t buffer_needed_by(const Message& message) { return message.body.size() + 2; }
@@ -44,13 +44,15 @@ class StreamProducer final : public IProducer {
  public:
   StreamProducer(const Settings& settings, Host host) : settings_(settings), host_(std::move(host)) {
     require_primary(connection_, host_);
-    if (const auto db = settings.options.integer("db"); db != 0) connection_.require({"SELECT", std::to_string(db)});
-    if (!fixed_replicas(settings)) {
-      primary_ = ask_primary(connection_);
-      required_replicas_ = all_replicas(settings_, host_, primary_ ? primary_ : count_replicas(connection_));
+    if (const auto db = settings.options.integer("db"); db != 0)
+      connection_.call_or_throw({"SELECT", std::to_string(db)});
+    if (!configured_replica_count(settings)) {
+      primary_ = query_replication_info(connection_);
+      required_replicas_ =
+          required_replicas_for_all(settings_, host_, primary_ ? primary_ : count_replicas_with_wait(connection_));
     } else if (required_replicas_ > 0) {  // A primary that lacks replicas gives way to the URL's next host.
-      handle_wait_reply(
-          *connection_.call({"WAIT", std::to_string(required_replicas_), text_of(settings.connect_timeout / 2)}));
+      handle_wait_reply(*connection_.call(
+          {"WAIT", std::to_string(required_replicas_), milliseconds_text(settings.connect_timeout / 2)}));
       if (!enough_replicas(confirming_replicas_, required_replicas_)) throw TransportError(too_few_replicas_text());
     }
   }
@@ -62,65 +64,65 @@ class StreamProducer final : public IProducer {
     for (const auto& [name, value] : message.headers)
       if (name != kBodyField) command_.insert(command_.end(), {name, value});
     command_.insert(command_.end(), {kBodyField, message.body});
-    connection_.post(command_);
-    unanswered_.push_back({CommandKind::xadd, {tag, &message}});
+    connection_.queue_command(command_);
+    commands_awaiting_reply_.push_back({CommandKind::xadd, {tag, &message}});
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
     if (!is_checking_replication_) start_replication_check();
-    connection_.transfer(wait);
-    while (!unanswered_.empty()) {
+    connection_.flush_and_wait(wait);
+    while (!commands_awaiting_reply_.empty()) {
       const Reply reply = next_reply(receipts);
       if (!reply) return;
-      const Request request = unanswered_.front();
-      unanswered_.pop_front();
-      take_reply(request, *reply, receipts);
+      const Request request = commands_awaiting_reply_.front();
+      commands_awaiting_reply_.pop_front();
+      handle_reply(request, *reply, receipts);
     }
-    if (!reason_to_leave_.empty() && (unreplicated_.empty() || !replication_failure_.empty()))
-      throw TransportError(reason_to_leave_);
+    if (!pending_disconnect_reason_.empty() && (unreplicated_tags_.empty() || !replication_failure_.empty()))
+      throw TransportError(pending_disconnect_reason_);
   }
 
   [[nodiscard]] std::string trouble() const override {
-    return hold() == Hold::stall ? replication_failure_ : reason_to_leave_;
+    return hold() == Hold::stall ? replication_failure_ : pending_disconnect_reason_;
   }
   [[nodiscard]] Hold hold() const override {
-    return replication_failure_.empty() || answer_deadline_.over() ? Hold::none : Hold::stall;
+    return replication_failure_.empty() || answer_deadline_.has_expired() ? Hold::none : Hold::stall;
   }
 
  private:
   enum class CommandKind { xadd, wait, stats, replication };
   struct Request {
-    CommandKind asked{};
-    Unconfirmed sent{};  ///< Only an XADD has a message.
+    CommandKind command_kind{};
+    UnconfirmedMessage sent{};  ///< Only an XADD has a message.
   };
 
-  static std::string text_of(Duration wait) { return std::to_string(whole_milliseconds(wait)); }
+  static std::string milliseconds_text(Duration wait) { return std::to_string(ceil_milliseconds(wait)); }
 
   [[nodiscard]] std::string too_few_replicas_text() const {
     return "only " + std::to_string(confirming_replicas_) + " of " + std::to_string(required_replicas_) + " " +
-           error_marks::kReplicasConfirmed;
+           error_marks::kTooFewReplicasConfirmed;
   }
 
   /// Asks whether the entries so far are replicated: WAIT counts the replicas that have them, and INFO shows whether
   /// those are still all that there are. One such check runs at a time, since each WAIT holds up what is behind it.
   void start_replication_check() {
-    const auto ask = [&](CommandKind asked, const Command& command) {
-      connection_.post(command);
-      unanswered_.push_back({asked});
+    const auto ask = [&](CommandKind command_kind, const Command& command) {
+      connection_.queue_command(command);
+      commands_awaiting_reply_.push_back({command_kind});
       is_checking_replication_ = true;
     };
     if (required_replicas_ > 0)
-      ask(CommandKind::wait, {"WAIT", std::to_string(required_replicas_), text_of(wait_command_timeout_)});
+      ask(CommandKind::wait, {"WAIT", std::to_string(required_replicas_), milliseconds_text(wait_command_timeout_)});
     if (!primary_) return;
     ask(CommandKind::stats, {"INFO", "stats"});
     ask(CommandKind::replication, {"INFO", "replication"});
   }
 
-  void take_reply(const Request& request, const redisReply& reply, std::vector<Receipt>& receipts) {
-    switch (request.asked) {
+  void handle_reply(const Request& request, const redisReply& reply, std::vector<Receipt>& receipts) {
+    switch (request.command_kind) {
       case CommandKind::xadd:
-        if (reply.type != REDIS_REPLY_STRING) return take_refusal(request.sent, error_of(reply), receipts);
-        unreplicated_.push_back(request.sent.tag);
+        if (reply.type != REDIS_REPLY_STRING) return handle_xadd_error(request.sent, error_of(reply), receipts);
+        unreplicated_tags_.push_back(request.sent.tag);
         confirming_replicas_ = 0;
         if (required_replicas_ > 0 || primary_) return;
         break;
@@ -129,17 +131,17 @@ class StreamProducer final : public IProducer {
         if (primary_) return;
         break;
       case CommandKind::stats:
-        info_text_ = info_in(reply);
+        info_text_ = info_reply_text(reply);
         return;
       case CommandKind::replication:
-        follow_primary(read_primary(info_text_.append(info_in(reply))));
+        update_primary_info(parse_primary_info(info_text_.append(info_reply_text(reply))));
     }
     is_checking_replication_ = false;
     // Only this connection can ask for its entries again: WAIT speaks of the writes of the client that sends it.
     if (!enough_replicas(confirming_replicas_, required_replicas_)) throw_if_failover_suspected();
     replication_failure_ = enough_replicas(confirming_replicas_, required_replicas_) ? "" : too_few_replicas_text();
     if (replication_failure_.empty())
-      for (const std::size_t tag : std::exchange(unreplicated_, {})) receipts.push_back({tag});
+      for (const std::size_t tag : std::exchange(unreplicated_tags_, {})) receipts.push_back({tag});
     answer_deadline_ = Countdown{wait_command_timeout_ + settings_.timeout / 2};
   }
 
@@ -150,63 +152,65 @@ class StreamProducer final : public IProducer {
     confirming_replicas_ = reply.integer;
   }
 
-  void follow_primary(const std::optional<Primary>& now) {
+  void update_primary_info(const std::optional<PrimaryInfo>& now) {
     if (now == primary_) return;
     if (!now || info_field(info_text_, "role") != "master")
       throw TransportError("INFO no longer shows it as the primary");
-    required_replicas_ = all_replicas(settings_, host_, now);
+    required_replicas_ = required_replicas_for_all(settings_, host_, now);
     primary_ = now;
   }
 
   /// A replica that does not confirm may have been promoted. Throws if it looks so.
   void throw_if_failover_suspected() {
-    if (!fixed_replicas(settings_))
-      required_replicas_ = all_replicas(
-          settings_, host_, primary_ ? primary_ : count_replicas(*std::make_unique<Connection>(settings_, host_)));
+    if (!configured_replica_count(settings_))
+      required_replicas_ = required_replicas_for_all(
+          settings_, host_,
+          primary_ ? primary_ : count_replicas_with_wait(*std::make_unique<Connection>(settings_, host_)));
     else if (has_other_primary(settings_, host_))
       throw TransportError(too_few_replicas_text() + ", and another of the URL's hosts is a primary too");
   }
 
-  void take_refusal(const Unconfirmed& sent, const std::string& error, std::vector<Receipt>& receipts) {
+  void handle_xadd_error(const UnconfirmedMessage& sent, const std::string& error, std::vector<Receipt>& receipts) {
     const std::string of_stream = "stream '" + sent.message->topic + "': " + error;
     if (error.starts_with("ERR Protocol error: invalid bulk length"))
-      reject_as_large(sent.tag, "proto-max-bulk-len", receipts);
+      reject_oversized_and_throw(sent.tag, "proto-max-bulk-len", receipts);
     if (starts_with_any(error, {"WRONGTYPE", "NOPERM", "ERR The stream has exhausted"})) {
       receipts.push_back({sent.tag, Receipt::Kind::no_topic, of_stream});
     } else if (starts_with_any(error, {"MOVED ", "ASK "})) {
       receipts.push_back({sent.tag, Receipt::Kind::no_topic,
                           of_stream + "; a " + error_marks::kClusterRedirections + " are not followed"});
-      reason_to_leave_ = error;  // After a failover, the URL may lead to the right node.
+      pending_disconnect_reason_ = error;  // After a failover, the URL may lead to the right node.
     } else {
       // OOM, READONLY, LOADING, MISCONF and whatever is unknown are no fault of the event.
-      reason_to_leave_ = error.empty() ? "XADD was not answered with an entry's id" : error;
+      pending_disconnect_reason_ = error.empty() ? "XADD was not answered with an entry's id" : error;
     }
   }
 
   /// Redis hangs up on such a message, so the others need a new connection.
-  [[noreturn]] void reject_as_large(std::size_t tag, const std::string& limit, std::vector<Receipt>& receipts) const {
+  [[noreturn]] void reject_oversized_and_throw(std::size_t tag, const std::string& limit,
+                                               std::vector<Receipt>& receipts) const {
     const std::string reason = "the message is too large for the server's " + limit;
     receipts.push_back({tag, Receipt::Kind::rejected, reason});
-    for (const std::size_t other : unreplicated_) receipts.push_back({other, Receipt::Kind::again});
-    for (const auto& [asked, other] : unanswered_)
+    for (const std::size_t other : unreplicated_tags_) receipts.push_back({other, Receipt::Kind::again});
+    for (const auto& [command_kind, other] : commands_awaiting_reply_)
       if (other.message != nullptr && other.tag != tag) receipts.push_back({other.tag, Receipt::Kind::again});
-    throw TransportError(reason_to_leave_.empty() ? reason : reason_to_leave_);
+    throw TransportError(pending_disconnect_reason_.empty() ? reason : pending_disconnect_reason_);
   }
 
   /// Beyond its buffer's limit Redis hangs up without a word. A crash looks the same, so the limit is asked for.
   Reply next_reply(std::vector<Receipt>& receipts) try {
     return connection_.next_reply();
   } catch (const TransportError& error) {
-    if (first_larger_than(kLeastBufferLimit) == nullptr) throw;
+    if (first_message_larger_than(kMinQueryBufferLimitBytes) == nullptr) throw;
     const std::optional<std::size_t> limit = ask_for_buffer_limit();
     if (!limit) throw TransportError(std::string{error.what()} + "; a message may exceed client-query-buffer-limit");
-    if (const Unconfirmed* large = first_larger_than(*limit))
-      reject_as_large(large->tag, "client-query-buffer-limit", receipts);
+    if (const UnconfirmedMessage* large = first_message_larger_than(*limit))
+      reject_oversized_and_throw(large->tag, "client-query-buffer-limit", receipts);
     throw;
   }
 
-  [[nodiscard]] const Unconfirmed* first_larger_than(std::size_t limit) const {
-    for (const auto& [asked, sent] : unanswered_)
+  [[nodiscard]] const UnconfirmedMessage* first_message_larger_than(std::size_t limit) const {
+    for (const auto& [command_kind, sent] : commands_awaiting_reply_)
       if (sent.message != nullptr && buffer_needed_by(*sent.message) > limit) return &sent;
     return nullptr;
   }
@@ -218,33 +222,33 @@ class StreamProducer final : public IProducer {
     const std::string_view text = value_of(*reply, kName);
     std::size_t limit = 0;
     std::from_chars(text.data(), text.data() + text.size(), limit);
-    return limit >= kLeastBufferLimit ? std::optional{limit} : std::nullopt;
+    return limit >= kMinQueryBufferLimitBytes ? std::optional{limit} : std::nullopt;
   }
 
   const Settings& settings_;
   Host host_;
   std::string maxlen_{std::to_string(settings_.options.integer("maxlen"))};
   std::int64_t required_replicas_{
-      fixed_replicas(settings_).value_or(0)};  ///< The number of replicas that must confirm.
-  std::int64_t confirming_replicas_{0};        ///< The number of replicas that have every entry which is answered.
-  std::optional<Primary> primary_;             ///< It is set with `replicas=all`, if the server tells.
+      configured_replica_count(settings_).value_or(0)};  ///< The number of replicas that must confirm.
+  std::int64_t confirming_replicas_{0};  ///< The number of replicas that have every entry which is answered.
+  std::optional<PrimaryInfo> primary_;   ///< It is set with `replicas=all`, if the server tells.
   std::string info_text_;
   Duration wait_command_timeout_{
-      std::min<Duration>(settings_.timeout / 2, kLongestWait)};  ///< One WAIT takes so long at most.
+      std::min<Duration>(settings_.timeout / 2, kMaxWaitCommandTimeout)};  ///< One WAIT takes so long at most.
   bool is_checking_replication_{false};     ///< A replication check has been sent, and is not answered yet.
   std::string replication_failure_;         ///< Why the last replication check failed, or empty.
   Countdown answer_deadline_{Duration{0}};  ///< If it is over before the next check's answer, the primary is silent.
   Connection connection_{settings_, host_};
   Command command_;
-  std::deque<Request> unanswered_;
-  std::vector<std::size_t> unreplicated_;  ///< The primary has these, and the next WAIT or INFO confirms them.
+  std::deque<Request> commands_awaiting_reply_;
+  std::vector<std::size_t> unreplicated_tags_;  ///< The primary has these, and the next WAIT or INFO confirms them.
   /// It is thrown once all replies are in, so that entries which Redis has taken meanwhile are not sent again.
-  std::string reason_to_leave_;
+  std::string pending_disconnect_reason_;
 };
 
 void check_stream_url(const Settings& settings) {
   load_hiredis();
-  (void)fixed_replicas(settings);
+  (void)configured_replica_count(settings);
   // Other clients read such a path as the database. Its events would go to a stream that nobody reads.
   const std::string first = settings.path.substr(0, settings.path.find('/'));
   if (!first.empty() && first.find_first_not_of("0123456789") == std::string::npos)
@@ -255,14 +259,15 @@ void check_stream_url(const Settings& settings) {
 }  // namespace redis
 
 const Broker& redis_broker() {
-  static const Broker broker{.name = "Redis",
-                             .scheme = "redis",
-                             .port = 6379,
-                             .tls_scheme = "rediss",
-                             .tls_port = 6379,
-                             .binding = {"ce_", "content-type"},  // CloudEvents has none for Redis. This is Kafka's.
-                             .producer = {"[USER@]HOST[:PORT][,HOST...]/STREAM", redis::kStreamOptions,
-                                          connect_to_any<IProducer, redis::StreamProducer>, redis::check_stream_url}};
+  static const Broker broker{
+      .name = "Redis",
+      .scheme = "redis",
+      .port = 6379,
+      .tls_scheme = "rediss",
+      .tls_port = 6379,
+      .binding = {"ce_", "content-type"},  // CloudEvents has none for Redis. This is Kafka's.
+      .producer = {"[USER@]HOST[:PORT][,HOST...]/STREAM", redis::kStreamOptions,
+                   connect_to_any_host<IProducer, redis::StreamProducer>, redis::check_stream_url}};
   return broker;
 }
 

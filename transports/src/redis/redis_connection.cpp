@@ -12,7 +12,7 @@ namespace waybill::brokers::redis {
 namespace {
 
 /// The replies to our commands are far shorter.
-constexpr std::size_t kLongestReply = std::size_t{1} << 20U;
+constexpr std::size_t kMaxReplyBytes = std::size_t{1} << 20U;
 
 /// If hiredis 1.3 or later was built by CMake, its soname has only the major version, whatever its header says.
 detail::SharedLibrary open_hiredis() {
@@ -71,25 +71,25 @@ Connection::Connection(const Settings& settings, const Host& host)
   // redis-cli reads redis://WORD@HOST as a password. It may also be a user who needs none.
   if (!settings.user.empty() && settings.password.empty() && error_of(*call({"AUTH", settings.user})).empty()) return;
   if (!settings.user.empty())
-    require({"AUTH", settings.user, settings.password});
+    call_or_throw({"AUTH", settings.user, settings.password});
   else if (!settings.password.empty())
-    require({"AUTH", settings.password});
+    call_or_throw({"AUTH", settings.password});
 }
 
 Reply Connection::call(const Command& command) {
-  post(command);
+  queue_command(command);
   do {
-    transfer(connecting_.left());
+    flush_and_wait(connect_deadline_.left());
     if (Reply reply = next_reply()) return reply;
-  } while (!connecting_.over());
+  } while (!connect_deadline_.has_expired());
   throw TransportError("no answer to " + std::string{command.front()} + " within " + format_duration(connect_timeout_));
 }
 
-void Connection::require(const Command& command) {
+void Connection::call_or_throw(const Command& command) {
   if (const std::string error = error_of(*call(command)); !error.empty()) throw TransportError(error);
 }
 
-void Connection::post(const Command& command) {
+void Connection::queue_command(const Command& command) {
   std::vector<const char*> words(command.size());
   std::vector<std::size_t> sizes(command.size());
   for (std::size_t at = 0; at < command.size(); ++at) {
@@ -104,10 +104,10 @@ void Connection::post(const Command& command) {
   socket_.output().append(bytes, static_cast<std::size_t>(size));
 }
 
-void Connection::transfer(Duration wait) {
+void Connection::flush_and_wait(Duration wait) {
   try {
     pollfd wanted = socket_.write();
-    ::poll(&wanted, 1, whole_milliseconds(wait));
+    ::poll(&wanted, 1, ceil_milliseconds(wait));
   } catch (const TransportError& error) {
     write_failure_ = error.what();  // Redis often says why before it hangs up, and that can still be read.
   }
@@ -116,7 +116,7 @@ void Connection::transfer(Duration wait) {
 Reply Connection::next_reply() {
   void* reply = nullptr;
   for (;;) {
-    if (hiredis().redisReaderGetReply(reader_.get(), &reply) != REDIS_OK || bytes_without_reply_ > kLongestReply)
+    if (hiredis().redisReaderGetReply(reader_.get(), &reply) != REDIS_OK || bytes_without_reply_ > kMaxReplyBytes)
       throw TransportError("the answer is not in Redis's protocol; check the port, and whether it needs rediss:");
     if (reply != nullptr) break;
     const std::string_view bytes = socket_.read();

@@ -33,18 +33,18 @@ class Connection {
   /// Runs a command as a part of connecting: all such calls share Settings::connect_timeout.
   [[nodiscard]] Reply call(const Command& command);
   /// As call(), but throws if the reply is an error.
-  void require(const Command& command);
+  void call_or_throw(const Command& command);
 
   /// Buffers a command.
-  void post(const Command& command);
+  void queue_command(const Command& command);
   /// Sends what is buffered, and waits up to `wait` for the server.
-  void transfer(Duration wait);
+  void flush_and_wait(Duration wait);
   /// Returns nullptr if no further reply has come. A lost connection throws only after its last reply was taken.
   [[nodiscard]] Reply next_reply();
 
  private:
   Duration connect_timeout_;
-  Countdown connecting_{connect_timeout_};
+  Countdown connect_deadline_{connect_timeout_};
   CurlSocket socket_;
   std::unique_ptr<redisReader, void (*)(redisReader*)> reader_;
   std::size_t bytes_without_reply_{0};

@@ -15,7 +15,7 @@ struct PrimaryConnection {
   Connection connection;
 };
 
-void examine_persistence(Connection& connection, std::string_view info, Durability& report) {
+void examine_persistence(Connection& connection, std::string_view info, DurabilityReport& report) {
   if (const std::string policy{info_field(info, "maxmemory_policy")}; policy.starts_with("allkeys"))
     report.warn("maxmemory-policy is " + policy + ", so it deletes whole streams when it reaches maxmemory",
                 "set maxmemory-policy noeviction");
@@ -31,10 +31,11 @@ void examine_persistence(Connection& connection, std::string_view info, Durabili
     report.note("it does not tell its appendfsync, which says what a power cut loses");
 }
 
-void examine_replicas(const Settings& settings, Connection& connection, std::int64_t replicas, Durability& report) {
+void examine_replicas(const Settings& settings, Connection& connection, std::int64_t replicas,
+                      DurabilityReport& report) {
   if (replicas == 0) return;
   const std::string has = "it has " + std::to_string(replicas) + (replicas == 1 ? " replica" : " replicas");
-  const std::optional<std::int64_t> fixed = fixed_replicas(settings);
+  const std::optional<std::int64_t> fixed = configured_replica_count(settings);
   if (fixed && !enough_replicas(*fixed, replicas))
     report.warn(has + " and events wait for " + std::to_string(*fixed) + ", so a failover can lose them",
                 "write replicas=all into the URL");
@@ -48,15 +49,15 @@ void examine_replicas(const Settings& settings, Connection& connection, std::int
 }  // namespace
 }  // namespace redis
 
-void examine_redis(const Settings& settings, Durability& report) {
-  const auto primary = connect_to_any<redis::PrimaryConnection, redis::PrimaryConnection>(settings);
-  const std::string info{redis::info_in(*primary->connection.call({"INFO"}))};
+void check_redis_durability(const Settings& settings, DurabilityReport& report) {
+  const auto primary = connect_to_any_host<redis::PrimaryConnection, redis::PrimaryConnection>(settings);
+  const std::string info{redis::info_reply_text(*primary->connection.call({"INFO"}))};
   if (info.empty())
     return report.warn("it refuses INFO, so its eviction policy, its persistence and its replicas are not known",
                        "give the user +info");
   redis::examine_persistence(primary->connection, info, report);
-  redis::examine_replicas(settings, primary->connection, redis::read_primary(info).value_or(redis::Primary{}).replicas,
-                          report);
+  redis::examine_replicas(settings, primary->connection,
+                          redis::parse_primary_info(info).value_or(redis::PrimaryInfo{}).replicas, report);
 }
 
 }  // namespace waybill::brokers

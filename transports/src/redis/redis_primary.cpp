@@ -13,22 +13,22 @@
 namespace waybill::brokers::redis {
 namespace {
 
-constexpr std::int64_t kMostReplicas = 1000;
+constexpr std::int64_t kMaxReplicaCount = 1000;
 
 /// What is known of each host. It is global, because a failover ends connections, and a change of rules ends
 /// transports.
-struct HostHistories {
+struct FailoverStatesByHost {
   std::mutex mutex;
-  std::map<std::string, HostHistory> by_host;
+  std::map<std::string, HostFailoverState> by_host;
 };
 
-HostHistories& host_histories() {
-  static auto& all = *new HostHistories;
+FailoverStatesByHost& failover_states() {
+  static auto& all = *new FailoverStatesByHost;
   return all;
 }
 
 /// Each Sentinel subscribes to this channel on the servers that it watches.
-std::optional<bool> ask_for_sentinel(const Settings& settings, const Host& host) try {
+std::optional<bool> is_watched_by_sentinel(const Settings& settings, const Host& host) try {
   const auto connection = std::make_unique<Connection>(settings, host);
   const auto ask = [&]() -> std::optional<bool> {
     const Reply reply = connection->call({"PUBSUB", "NUMSUB", "__sentinel__:hello"});
@@ -42,14 +42,14 @@ std::optional<bool> ask_for_sentinel(const Settings& settings, const Host& host)
   return std::nullopt;
 }
 
-struct OtherHosts {
-  OtherPrimary rival{OtherPrimary::none};
+struct OtherHostsSummary {
+  OtherPrimaryRelation other_primary{OtherPrimaryRelation::none};
   std::int64_t replicas{0};
 };
 
-OtherHosts ask_other_hosts(Settings settings, const Host& own, const Primary& primary) {
+OtherHostsSummary ask_other_hosts(Settings settings, const Host& own, const PrimaryInfo& primary) {
   settings.connect_timeout /= std::ssize(settings.hosts);
-  OtherHosts others;
+  OtherHostsSummary others;
   for (const Host& host : settings.hosts) try {
       if (host.text() == own.text()) continue;
       const auto connection = std::make_unique<Connection>(settings, host);
@@ -57,8 +57,9 @@ OtherHosts ask_other_hosts(Settings settings, const Host& own, const Primary& pr
       if (value_of(*hello, "role") == "replica") ++others.replicas;
       // The shards of a cluster are all primaries, and its planned failover loses nothing.
       if (value_of(*hello, "role") == "master" && value_of(*hello, "mode") != "cluster")
-        others.rival =
-            std::max(others.rival, classify_other_primary(primary, ask_primary(*connection).value_or(Primary{})));
+        others.other_primary =
+            std::max(others.other_primary,
+                     classify_other_primary(primary, query_replication_info(*connection).value_or(PrimaryInfo{})));
     } catch (const TransportError&) {
       continue;  // A host that is down must not stop the others.
     }
@@ -67,12 +68,12 @@ OtherHosts ask_other_hosts(Settings settings, const Host& own, const Primary& pr
 
 }  // namespace
 
-std::optional<std::int64_t> fixed_replicas(const Settings& settings) {
+std::optional<std::int64_t> configured_replica_count(const Settings& settings) {
   const std::string& text = settings.options.text("replicas");
   if (text == "all") return std::nullopt;
   const std::int64_t count = detail::parse_number<std::int64_t>(text).value_or(-1);
-  if (count < 0 || count > kMostReplicas)
-    throw ConfigError("redis: replicas takes all, or a number from 0 to " + std::to_string(kMostReplicas));
+  if (count < 0 || count > kMaxReplicaCount)
+    throw ConfigError("redis: replicas takes all, or a number from 0 to " + std::to_string(kMaxReplicaCount));
   return count;
 }
 
@@ -86,39 +87,40 @@ void require_primary(Connection& connection, const Host& host) {
     throw TransportError(std::string{"it is a Sentinel, "} + error_marks::kNotThePrimary);
   if (value_of(*hello, "role") != "replica") return;
   // Forget this host. An expired suspicion of a failover would otherwise let it be trusted at once in a later one.
-  const std::lock_guard lock(host_histories().mutex);
-  host_histories().by_host.erase(host.text());
+  const std::lock_guard lock(failover_states().mutex);
+  failover_states().by_host.erase(host.text());
   throw TransportError(std::string{"it is a replica, "} + error_marks::kNotThePrimary);
 }
 
-std::string_view info_in(const redisReply& reply) {
+std::string_view info_reply_text(const redisReply& reply) {
   return reply.type == REDIS_REPLY_STRING ? std::string_view{reply.str, reply.len} : std::string_view{};
 }
 
 // Before version 7, INFO takes only one section.
-std::optional<Primary> ask_primary(Connection& connection) {
-  std::string info{info_in(*connection.call({"INFO", "stats"}))};
-  return read_primary(info.append(info_in(*connection.call({"INFO", "replication"}))));
+std::optional<PrimaryInfo> query_replication_info(Connection& connection) {
+  std::string info{info_reply_text(*connection.call({"INFO", "stats"}))};
+  return parse_primary_info(info.append(info_reply_text(*connection.call({"INFO", "replication"}))));
 }
 
-std::optional<Primary> count_replicas(Connection& connection) {
-  const Reply reply = connection.call({"WAIT", std::to_string(kMostReplicas), "200"});
-  return reply->type == REDIS_REPLY_INTEGER ? std::optional{Primary{reply->integer}} : std::nullopt;
+std::optional<PrimaryInfo> count_replicas_with_wait(Connection& connection) {
+  const Reply reply = connection.call({"WAIT", std::to_string(kMaxReplicaCount), "200"});
+  return reply->type == REDIS_REPLY_INTEGER ? std::optional{PrimaryInfo{reply->integer}} : std::nullopt;
 }
 
 bool has_other_primary(const Settings& settings, const Host& host) {
-  return ask_other_hosts(settings, host, {}).rival != OtherPrimary::none;
+  return ask_other_hosts(settings, host, {}).other_primary != OtherPrimaryRelation::none;
 }
 
 // The other hosts are asked after this one, so a replica that it has lost to a promotion shows as a primary.
-std::int64_t all_replicas(const Settings& settings, const Host& host, const std::optional<Primary>& primary) {
-  const OtherHosts others = ask_other_hosts(settings, host, primary.value_or(Primary{}));
-  Observation seen{primary.value_or(Primary{others.replicas}), others.rival};
+std::int64_t required_replicas_for_all(const Settings& settings, const Host& host,
+                                       const std::optional<PrimaryInfo>& primary) {
+  const OtherHostsSummary others = ask_other_hosts(settings, host, primary.value_or(PrimaryInfo{}));
+  FailoverObservation seen{primary.value_or(PrimaryInfo{others.replicas}), others.other_primary};
   if (seen.primary.replicas == 0 && seen.primary.had_replicas != false)
-    seen.has_sentinel = ask_for_sentinel(settings, host);
-  const std::lock_guard lock(host_histories().mutex);
+    seen.has_sentinel = is_watched_by_sentinel(settings, host);
+  const std::lock_guard lock(failover_states().mutex);
   const std::string reason =
-      reason_to_wait(seen, host_histories().by_host[host.text()], std::chrono::steady_clock::now());
+      failover_wait_reason(seen, failover_states().by_host[host.text()], std::chrono::steady_clock::now());
   if (!reason.empty()) throw TransportError(reason);
   return seen.primary.replicas;
 }

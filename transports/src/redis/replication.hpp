@@ -17,7 +17,7 @@
 namespace waybill::brokers::redis {
 
 /// Sentinel demotes an old primary well within this time. One that is still a primary then has only lost a replica.
-inline constexpr std::chrono::seconds kLongestFailover{30};
+inline constexpr std::chrono::seconds kMaxFailoverDuration{30};
 
 /// Returns the value of a line `NAME:VALUE` in an answer to INFO, or an empty text.
 [[nodiscard]] inline std::string_view info_field(std::string_view info, std::string_view name) {
@@ -28,19 +28,20 @@ inline constexpr std::chrono::seconds kLongestFailover{30};
 }
 
 /// What a primary says about its replication. Without the right to INFO, only `replicas` is known.
-struct Primary {
-  std::int64_t replicas{0};  ///< Those that are online and not `silent`. WAIT counts no other.
+struct PrimaryInfo {
+  std::int64_t replicas{0};  ///< Those that are online and not `silent_replicas`. WAIT counts no other.
   std::optional<bool> had_replicas{};
-  std::string history{};   ///< Its replication id, which is new after each promotion.
-  std::string parent{};    ///< The history that it was promoted from.
-  std::uint64_t syncs{0};  ///< It grows whenever a replica connects, also one that has left again.
-  std::int64_t silent{0};  ///< Replicas that are silent for kLongestFailover. Redis drops them only at `repl-timeout`.
+  std::string replication_id{};           ///< Its replication id, which is new after each promotion.
+  std::string previous_replication_id{};  ///< The history that it was promoted from.
+  std::uint64_t replica_sync_count{0};    ///< It grows whenever a replica connects, also one that has left again.
+  std::int64_t silent_replicas{
+      0};  ///< Replicas that are silent for kMaxFailoverDuration. Redis drops them only at `repl-timeout`.
 
-  bool operator==(const Primary&) const = default;
+  bool operator==(const PrimaryInfo&) const = default;
 };
 
 /// Reads a replica's line of INFO. A replica reports each second, even while it loads its data.
-[[nodiscard]] inline std::chrono::seconds silence_of_replica(std::string_view line) {
+[[nodiscard]] inline std::chrono::seconds replica_lag(std::string_view line) {
   for (std::string_view field : detail::split_at(',', detail::trim(line)))
     if (detail::cut_word(field, '=') == "lag")
       return std::chrono::seconds{detail::parse_number<std::int64_t>(field).value_or(0)};
@@ -48,56 +49,58 @@ struct Primary {
 }
 
 /// Reads the sections `stats` and `replication` of INFO. Returns nullopt if the second is not there.
-[[nodiscard]] inline std::optional<Primary> read_primary(std::string_view info) {
+[[nodiscard]] inline std::optional<PrimaryInfo> parse_primary_info(std::string_view info) {
   if (info_field(info, "connected_slaves").empty()) return std::nullopt;
   const auto count = [&](std::string_view name) {
     return detail::parse_number<std::uint64_t>(info_field(info, name)).value_or(0);
   };
-  Primary primary{.history = std::string{info_field(info, "master_replid")},
-                  .parent = std::string{info_field(info, "master_replid2")},
-                  .syncs = count("sync_full") + count("sync_partial_ok")};
+  PrimaryInfo primary{.replication_id = std::string{info_field(info, "master_replid")},
+                      .previous_replication_id = std::string{info_field(info, "master_replid2")},
+                      .replica_sync_count = count("sync_full") + count("sync_partial_ok")};
   for (const std::string_view line : detail::split_at('\n', info))
     if (line.starts_with("slave") && line.find("state=online") != std::string_view::npos)
-      ++(silence_of_replica(line) < kLongestFailover ? primary.replicas : primary.silent);
+      ++(replica_lag(line) < kMaxFailoverDuration ? primary.replicas : primary.silent_replicas);
   // The backlog outlasts the last replica by an hour. A promoted node has one from its time as a replica.
-  const bool is_only_promoted = primary.syncs == 0 && count("second_repl_offset") > 0;
+  const bool is_only_promoted = primary.replica_sync_count == 0 && count("second_repl_offset") > 0;
   primary.had_replicas = count("repl_backlog_active") == 1 && !is_only_promoted;
   return primary;
 }
 
 /// How another primary among the URL's hosts is related to the one in use. The later value weighs more.
-enum class OtherPrimary {
+enum class OtherPrimaryRelation {
   none,       ///< It is the same server, or the old primary that this one has replaced.
   unrelated,  ///< Either may be the right one, as when an old primary has been restarted.
   successor,  ///< It was promoted from the one in use.
 };
 
-[[nodiscard]] inline OtherPrimary classify_other_primary(const Primary& own, const Primary& other) {
-  if (own.history.empty() || other.history.empty()) return OtherPrimary::unrelated;
-  if (other.parent == own.history) return OtherPrimary::successor;
-  return other.history == own.history || other.history == own.parent ? OtherPrimary::none : OtherPrimary::unrelated;
+[[nodiscard]] inline OtherPrimaryRelation classify_other_primary(const PrimaryInfo& own, const PrimaryInfo& other) {
+  if (own.replication_id.empty() || other.replication_id.empty()) return OtherPrimaryRelation::unrelated;
+  if (other.previous_replication_id == own.replication_id) return OtherPrimaryRelation::successor;
+  return other.replication_id == own.replication_id || other.replication_id == own.previous_replication_id
+             ? OtherPrimaryRelation::none
+             : OtherPrimaryRelation::unrelated;
 }
 
-struct Observation {
-  Primary primary{};
-  OtherPrimary rival{OtherPrimary::none};
+struct FailoverObservation {
+  PrimaryInfo primary{};
+  OtherPrimaryRelation other_primary{OtherPrimaryRelation::none};
   std::optional<bool> has_sentinel{};  ///< It is asked only of a primary without replicas, and may be refused.
 
-  bool operator==(const Observation&) const = default;
+  bool operator==(const FailoverObservation&) const = default;
 };
 
 /// What a process remembers of one host, from connection to connection.
-struct HostHistory {
+struct HostFailoverState {
   std::int64_t replicas{0};  ///< The number of its replicas when it was last trusted.
   /// The observation that last suggested a failover. The wait starts again whenever it changes.
-  std::optional<Observation> suspicious{};
+  std::optional<FailoverObservation> suspicious_observation{};
   std::chrono::steady_clock::time_point suspicious_since{};
 };
 
 /// Returns what suggests that the primary is being replaced, or an empty text.
-[[nodiscard]] inline std::string evidence_of_failover(const Observation& seen, std::int64_t replicas_before) {
-  const Primary& primary = seen.primary;
-  if (seen.rival != OtherPrimary::none) return "another of the URL's hosts is a primary too";
+[[nodiscard]] inline std::string evidence_of_failover(const FailoverObservation& seen, std::int64_t replicas_before) {
+  const PrimaryInfo& primary = seen.primary;
+  if (seen.other_primary != OtherPrimaryRelation::none) return "another of the URL's hosts is a primary too";
   if (primary.replicas < replicas_before)
     return "it has only " + std::to_string(primary.replicas) + " of its " + std::to_string(replicas_before) +
            " replicas";
@@ -108,21 +111,21 @@ struct HostHistory {
 }
 
 /// Returns why nothing may be sent to this primary now. If the text is empty, all its replicas confirm an entry.
-[[nodiscard]] inline std::string reason_to_wait(Observation seen, HostHistory& known,
-                                                std::chrono::steady_clock::time_point now) {
-  if (seen.rival == OtherPrimary::successor)
+[[nodiscard]] inline std::string failover_wait_reason(FailoverObservation seen, HostFailoverState& known,
+                                                      std::chrono::steady_clock::time_point now) {
+  if (seen.other_primary == OtherPrimaryRelation::successor)
     return "it is the old primary: another of the URL's hosts has been promoted";
   // Events have waited for a silent replica already, and it is no news when Redis drops it.
-  const std::int64_t silent = std::exchange(seen.primary.silent, 0);
-  const bool has_waited =
-      silent > 0 && seen.rival == OtherPrimary::none && seen.primary.replicas + silent >= known.replicas;
+  const std::int64_t silent_replicas = std::exchange(seen.primary.silent_replicas, 0);
+  const bool has_waited = silent_replicas > 0 && seen.other_primary == OtherPrimaryRelation::none &&
+                          seen.primary.replicas + silent_replicas >= known.replicas;
   const std::string evidence = evidence_of_failover(seen, known.replicas);
-  if (!evidence.empty() && std::exchange(known.suspicious, seen) != seen) known.suspicious_since = now;
-  if (has_waited) known.suspicious_since = now - kLongestFailover;
-  if (!evidence.empty() && now - known.suspicious_since < kLongestFailover)
+  if (!evidence.empty() && std::exchange(known.suspicious_observation, seen) != seen) known.suspicious_since = now;
+  if (has_waited) known.suspicious_since = now - kMaxFailoverDuration;
+  if (!evidence.empty() && now - known.suspicious_since < kMaxFailoverDuration)
     return evidence + ", so a failover may be under way; events wait until that ends, or for " +
-           std::to_string(kLongestFailover.count()) + "s";
-  if (evidence.empty()) known.suspicious.reset();
+           std::to_string(kMaxFailoverDuration.count()) + "s";
+  if (evidence.empty()) known.suspicious_observation.reset();
   known.replicas = seen.primary.replicas;
   return {};
 }

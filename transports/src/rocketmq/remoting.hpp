@@ -15,12 +15,12 @@
 namespace waybill::brokers::rocketmq {
 
 /// Keeps connections, each made when its address is first used, with any number of requests in flight.
-class Remoting {
+class RemotingClient {
  public:
   using Responses = std::map<std::uint32_t, Response>;
 
-  explicit Remoting(const Settings& settings);
-  ~Remoting();
+  explicit RemotingClient(const Settings& settings);
+  ~RemotingClient();
 
   /// Buffers a request and returns its id.
   std::uint32_t post(const std::string& address, Request request);
@@ -31,43 +31,43 @@ class Remoting {
 
  private:
   class Connection;
-  void transfer(Duration wait);
+  void poll_connections(Duration wait);
 
   const Settings& settings_;
   std::string secret_;
-  Countdown secret_is_fresh_{Duration{0}};
+  Countdown next_secret_reload_{Duration{0}};
   std::map<std::string, std::unique_ptr<Connection>> connections_;
   Responses responses_;
   std::uint32_t last_id_{0};
 };
 
 /// Asks the name servers for the queues of topics, and caches the answers.
-class Directory {
+class TopicRouteCache {
  public:
   struct Entry {
     std::vector<Queue> queues{};
     std::string refusal{};  ///< The refusal says why there are no queues.
-    Countdown valid{Duration{0}};
+    Countdown expiry{Duration{0}};
   };
 
   /// Finds a name server that answers.
-  Directory(const Settings& settings, Access access);
+  TopicRouteCache(const Settings& settings, Access access);
 
   /// The result is valid until the next call.
   [[nodiscard]] const Entry& find(const std::string& topic);
   void forget(const std::string& topic) { entries_.erase(topic); }
 
  private:
-  [[nodiscard]] Entry ask(const std::string& topic);
+  [[nodiscard]] Entry query_name_servers(const std::string& topic);
 
   const Settings& settings_;
   Access access_;
-  std::size_t host_{0};  ///< This name server answered last.
+  std::size_t name_server_index_{0};  ///< This name server answered last.
   std::map<std::string, Entry> entries_;
 };
 
 /// A broker copies the settings of this topic when it creates one by itself.
-inline constexpr const char* kModelTopic = "TBW102";
+inline constexpr const char* kAutoCreateTemplateTopic = "TBW102";
 
 [[nodiscard]] std::unique_ptr<IProducer> connect_producer(const Settings& settings);
 [[nodiscard]] std::unique_ptr<IConsumer> connect_consumer(const Settings& settings);

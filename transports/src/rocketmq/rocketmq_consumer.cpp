@@ -15,31 +15,31 @@ namespace waybill::brokers::rocketmq {
 namespace {
 
 /// A broker holds a pull this long while there is no message, but checks the time only every five seconds.
-constexpr std::chrono::milliseconds kHeld{15'000}, kHeldAtMost{20'000};
+constexpr std::chrono::milliseconds kLongPollTimeout{15'000}, kMaxLongPollDuration{20'000};
 /// A pull that is held notices neither a broker that hangs nor a new topic that is shorter than the old one.
-constexpr std::chrono::milliseconds kBetweenChecks{3'000};
-constexpr unsigned kMayBeHeld = 2, kHasSubscription = 4;
+constexpr std::chrono::milliseconds kQueueRecreationCheckInterval{3'000};
+constexpr unsigned kPullFlagLongPoll = 2, kPullFlagHasSubscription = 4;
 
 /// Stands for a request in flight.
 struct PendingRequest {
   std::uint32_t id{0};
-  Countdown due;      ///< When it is over, trouble() reports the silence.
-  Countdown give_up;  ///< When it is over, the silence is an error.
+  Countdown warning_deadline;  ///< When it is over, trouble() reports the silence.
+  Countdown failure_deadline;  ///< When it is over, the silence is an error.
 };
 
 /// Tracks how far one queue has been read.
 struct QueueCursor {
   Queue queue{};
-  std::optional<std::int64_t> committed{};  ///< The broker has this offset.
-  std::int64_t next{LogPlace::kOldest};     ///< All before it is acknowledged.
-  std::optional<Landmark> landmark{};       ///< It may lie ahead if the group's offset was set back.
-  std::string unread{};
-  bool checked{false};  ///< The last-read message was still there after the last pull.
+  std::optional<std::int64_t> committed{};              ///< The broker has this offset.
+  std::int64_t next{PartitionPosition::kOldestOffset};  ///< All before it is acknowledged.
+  std::optional<LastReadMessage> last_read{};           ///< It may lie ahead if the group's offset was set back.
+  std::string undecoded_messages{};
+  bool is_last_read_verified{false};  ///< The last-read message was still there after the last pull.
   bool at_end{false};
   std::optional<PendingRequest> pull{};
   std::optional<PendingRequest> check{};
-  Countdown next_check{kBetweenChecks};
-  std::int64_t end{LogPlace::kOldest};  ///< The queue ended here at the last pull.
+  Countdown next_recreation_check{kQueueRecreationCheckInterval};
+  std::int64_t end{PartitionPosition::kOldestOffset};  ///< The queue ended here at the last pull.
 };
 
 std::int64_t offset_in(const Response& response, const std::string& field) {
@@ -49,7 +49,7 @@ std::int64_t offset_in(const Response& response, const std::string& field) {
 class Consumer final : public IConsumer {
  public:
   explicit Consumer(const Settings& settings)
-      : settings_(settings), directory_(settings, Access::read), brokers_(settings) {}
+      : settings_(settings), route_cache_(settings, Access::read), brokers_(settings) {}
 
   std::vector<Message> receive(Duration wait) override {
     last_received_.clear();
@@ -57,10 +57,10 @@ class Consumer final : public IConsumer {
     restart_if_queues_changed();
     std::vector<Message> messages = take_unread_messages();
     for (const Countdown time{wait}; messages.empty();) {
-      for (QueueCursor& cursor : cursors_) ask(cursor);
+      for (QueueCursor& cursor : cursors_) send_due_pulls(cursor);
       await_answers(time.left());
       messages = take_unread_messages();
-      if (time.over()) break;
+      if (time.has_expired()) break;
     }
     if (losses_.empty()) commit();  // After a commit, losses could not be found again.
     return messages;
@@ -70,9 +70,9 @@ class Consumer final : public IConsumer {
 
   void acknowledge_first(std::size_t count) override {
     last_received_.resize(std::min(count, last_received_.size()));
-    for (auto& [cursor, landmark] : std::exchange(last_received_, {})) {
-      cursor->next = landmark.offset + 1;
-      cursor->landmark = std::move(landmark);
+    for (auto& [cursor, last_read] : std::exchange(last_received_, {})) {
+      cursor->next = last_read.offset + 1;
+      cursor->last_read = std::move(last_read);
     }
     commit();
   }
@@ -85,8 +85,9 @@ class Consumer final : public IConsumer {
   }
 
   [[nodiscard]] bool ready() const override {
-    return !cursors_.empty() && std::all_of(cursors_.begin(), cursors_.end(),
-                                            [](const QueueCursor& one) { return one.at_end && one.checked; });
+    return !cursors_.empty() && std::all_of(cursors_.begin(), cursors_.end(), [](const QueueCursor& one) {
+      return one.at_end && one.is_last_read_verified;
+    });
   }
 
   [[nodiscard]] std::string trouble() const override {
@@ -94,8 +95,9 @@ class Consumer final : public IConsumer {
     for (const Queue& queue : queues_)
       if (queue.address.empty()) reasons.insert("broker " + queue.broker + " has no master");
     for (const QueueCursor& cursor : cursors_)
-      if ((cursor.pull && cursor.pull->due.over()) || (cursor.check && cursor.check->due.over()))
-        reasons.insert(silence_of(cursor));
+      if ((cursor.pull && cursor.pull->warning_deadline.has_expired()) ||
+          (cursor.check && cursor.check->warning_deadline.has_expired()))
+        reasons.insert(no_answer_text(cursor));
     std::string text;
     for (const std::string& reason : reasons) text += (text.empty() ? topic_name() + ": " : "; ") + reason;
     return text;
@@ -110,12 +112,14 @@ class Consumer final : public IConsumer {
   }
 
   [[nodiscard]] std::vector<Loss> take_losses() override { return std::exchange(losses_, {}); }
-  [[nodiscard]] std::string checkpoint() const override { return checkpoint_of(queue_positions_, checkpoint_owner_); }
+  [[nodiscard]] std::string checkpoint() const override {
+    return format_partition_checkpoint(queue_positions_, checkpoint_owner_);
+  }
 
  private:
   [[nodiscard]] std::string topic_name() const { return "topic '" + settings_.path + "'"; }
   [[noreturn]] void fail(const std::string& reason) const { throw TransportError(topic_name() + ": " + reason); }
-  static std::string silence_of(const QueueCursor& cursor) {
+  static std::string no_answer_text(const QueueCursor& cursor) {
     return "broker " + cursor.queue.broker + " does not answer";
   }
 
@@ -129,19 +133,20 @@ class Consumer final : public IConsumer {
 
   /// When the queues have changed, begins anew at the committed offsets, or else at those of the checkpoint.
   void restart_if_queues_changed() {
-    const Directory::Entry& route = directory_.find(settings_.path);
+    const TopicRouteCache::Entry& route = route_cache_.find(settings_.path);
     if (route.queues.empty()) fail(route.refusal);
     if (route.queues == queues_) return;
     queues_ = route.queues;
     cursors_.clear();
-    const LogPlaces before = queue_positions_;
+    const PositionsByTopic before = queue_positions_;
     for (const Queue& queue : queues_) {
       if (queue.address.empty()) continue;
       // A queue that was added since has begun at zero.
-      const LogPlace unknown = before.contains(queue.broker) ? LogPlace{0} : LogPlace{};
-      const LogPlace& place = queue_positions_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
+      const PartitionPosition unknown = before.contains(queue.broker) ? PartitionPosition{0} : PartitionPosition{};
+      const PartitionPosition& place =
+          queue_positions_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
       const auto committed = committed_offset(queue);
-      cursors_.push_back({queue, committed, committed.value_or(place.next), place.landmark});
+      cursors_.push_back({queue, committed, committed.value_or(place.next), place.last_read});
     }
     if (cursors_.empty()) fail("none of its brokers has a master");
   }
@@ -159,10 +164,10 @@ class Consumer final : public IConsumer {
   void commit() {
     std::vector<std::uint32_t> requests;
     for (QueueCursor& cursor : cursors_) {
-      const bool is_behind = cursor.landmark && cursor.landmark->offset < cursor.next;
+      const bool is_behind = cursor.last_read && cursor.last_read->offset < cursor.next;
       queue_positions_[cursor.queue.broker][number_of(cursor.queue)] = {cursor.next,
-                                                                        is_behind ? cursor.landmark : std::nullopt};
-      if (cursor.checked && std::exchange(cursor.committed, cursor.next) != cursor.next)
+                                                                        is_behind ? cursor.last_read : std::nullopt};
+      if (cursor.is_last_read_verified && std::exchange(cursor.committed, cursor.next) != cursor.next)
         requests.push_back(
             post(cursor.queue, Operation::update_offset, {{"commitOffset", std::to_string(cursor.next)}}));
     }
@@ -170,38 +175,38 @@ class Consumer final : public IConsumer {
       if (const Response response = brokers_.await(request); response.code != Code::success) fail(response.reason());
   }
 
-  PendingRequest pull(const Queue& queue, std::int64_t offset, std::size_t count, bool may_be_held) {
+  PendingRequest pull(const Queue& queue, std::int64_t offset, std::size_t count, bool is_long_poll) {
     return {post(queue, Operation::pull,
                  {{"queueOffset", std::to_string(std::max<std::int64_t>(offset, 0))},
                   {"maxMsgNums", std::to_string(count)},
-                  {"sysFlag", std::to_string(kHasSubscription | (may_be_held ? kMayBeHeld : 0))},
-                  {"suspendTimeoutMillis", std::to_string(kHeld.count())},
+                  {"sysFlag", std::to_string(kPullFlagHasSubscription | (is_long_poll ? kPullFlagLongPoll : 0))},
+                  {"suspendTimeoutMillis", std::to_string(kLongPollTimeout.count())},
                   {"commitOffset", "0"},
                   {"expressionType", "TAG"},
                   {"subscription", "*"},
                   {"subVersion", "0"}}),
-            Countdown{may_be_held ? kHeldAtMost + settings_.timeout : settings_.timeout},
-            Countdown{kHeldAtMost + settings_.timeout}};
+            Countdown{is_long_poll ? kMaxLongPollDuration + settings_.timeout : settings_.timeout},
+            Countdown{kMaxLongPollDuration + settings_.timeout}};
   }
 
-  void ask(QueueCursor& cursor) {
+  void send_due_pulls(QueueCursor& cursor) {
     if (cursor.check) return;
     if (!cursor.pull) cursor.pull = pull(cursor.queue, cursor.next, settings_.in_flight, cursor.at_end);
-    if (cursor.at_end && cursor.next_check.over()) check(cursor);
+    if (cursor.at_end && cursor.next_recreation_check.has_expired()) check(cursor);
   }
 
   /// Checks that the last-read message is still there. Without one, it shows only that the broker answers.
   void check(QueueCursor& cursor) {
-    cursor.next_check = Countdown{kBetweenChecks};
-    cursor.check = pull(cursor.queue, cursor.landmark ? cursor.landmark->offset : cursor.next, 1, false);
+    cursor.next_recreation_check = Countdown{kQueueRecreationCheckInterval};
+    cursor.check = pull(cursor.queue, cursor.last_read ? cursor.last_read->offset : cursor.next, 1, false);
   }
 
   void await_answers(Duration wait) {
-    Remoting::Responses responses = brokers_.exchange(wait);
+    RemotingClient::Responses responses = brokers_.exchange(wait);
     const auto answer_to = [&](const QueueCursor& cursor, std::optional<PendingRequest>& asked) -> Response* {
       const auto found = asked ? responses.find(asked->id) : responses.end();
       if (found == responses.end()) {
-        if (asked && asked->give_up.over()) fail(silence_of(cursor));
+        if (asked && asked->failure_deadline.has_expired()) fail(no_answer_text(cursor));
         return nullptr;
       }
       const Code code = found->second.code;
@@ -212,7 +217,7 @@ class Consumer final : public IConsumer {
       return &found->second;
     };
     for (QueueCursor& cursor : cursors_) {
-      if (const Response* response = answer_to(cursor, cursor.check)) handle_landmark_response(cursor, *response);
+      if (const Response* response = answer_to(cursor, cursor.check)) handle_verification_response(cursor, *response);
       if (Response* response = answer_to(cursor, cursor.pull)) handle_pull_response(cursor, *response);
     }
     if (ready()) has_reported_recreation_ = false;
@@ -220,37 +225,38 @@ class Consumer final : public IConsumer {
 
   void handle_pull_response(QueueCursor& cursor, Response& response) {
     const std::int64_t oldest = offset_in(response, "minOffset");
-    const bool vouched_for = cursor.committed || cursor.landmark;
+    const bool vouched_for = cursor.committed || cursor.last_read;
     cursor.end = offset_in(response, "maxOffset");
     if (cursor.next > cursor.end || (!vouched_for && cursor.next > oldest)) return restart_from_beginning(cursor);
-    if (cursor.next != LogPlace::kOldest && cursor.next < oldest)
+    if (cursor.next != PartitionPosition::kOldestOffset && cursor.next < oldest)
       losses_.push_back(loss_to_retention(
           topic_name() + ", queue " + std::to_string(cursor.queue.number) + " of " + cursor.queue.broker, cursor.next,
           oldest));
-    cursor.unread = std::move(response.body);
-    cursor.next = std::max(oldest, cursor.unread.empty() ? offset_in(response, "nextBeginOffset") : cursor.next);
+    cursor.undecoded_messages = std::move(response.body);
+    cursor.next =
+        std::max(oldest, cursor.undecoded_messages.empty() ? offset_in(response, "nextBeginOffset") : cursor.next);
     cursor.at_end = response.code == Code::pull_not_found;
     cursor.check.reset();  // one that was asked before this pull says nothing about it
-    cursor.checked = !cursor.landmark;
-    if (!cursor.checked) check(cursor);
+    cursor.is_last_read_verified = !cursor.last_read;
+    if (!cursor.is_last_read_verified) check(cursor);
   }
 
-  void handle_landmark_response(QueueCursor& cursor, const Response& response) {
+  void handle_verification_response(QueueCursor& cursor, const Response& response) {
     std::string_view body = response.body;
-    if (!cursor.landmark || offset_in(response, "minOffset") > cursor.landmark->offset)
-      cursor.landmark.reset();  // It is gone with all before it, so nothing can be skipped.
-    else if (body.empty() || decode_next_message(cursor, body).message.position != cursor.landmark->position)
+    if (!cursor.last_read || offset_in(response, "minOffset") > cursor.last_read->offset)
+      cursor.last_read.reset();  // It is gone with all before it, so nothing can be skipped.
+    else if (body.empty() || decode_next_message(cursor, body).message.position != cursor.last_read->position)
       return restart_from_beginning(cursor);
-    cursor.checked = true;
+    cursor.is_last_read_verified = true;
   }
 
   void restart_from_beginning(QueueCursor& cursor) {
     cursor = {cursor.queue, cursor.committed};
-    if (!std::exchange(has_reported_recreation_, true)) losses_.push_back(loss_of_topic(settings_.path));
+    if (!std::exchange(has_reported_recreation_, true)) losses_.push_back(loss_to_recreated_topic(settings_.path));
   }
 
   static PulledMessage decode_next_message(const QueueCursor& cursor, std::string_view& bytes) {
-    PulledMessage next = take_message(bytes);
+    PulledMessage next = consume_pulled_message(bytes);
     next.message.id += '-' + cursor.queue.broker;
     next.message.position = next.message.id;
     return next;
@@ -260,26 +266,28 @@ class Consumer final : public IConsumer {
     std::vector<Message> messages;
     std::size_t bytes = 0;
     for (QueueCursor& cursor : cursors_) {
-      std::string_view rest = cursor.unread;
-      while (cursor.checked && !rest.empty() && messages.size() < settings_.in_flight && bytes < kMostReceived) {
+      std::string_view rest = cursor.undecoded_messages;
+      while (cursor.is_last_read_verified && !rest.empty() && messages.size() < settings_.in_flight &&
+             bytes < kMostReceived) {
         PulledMessage next = decode_next_message(cursor, rest);
-        last_received_.emplace_back(&cursor, Landmark{static_cast<std::int64_t>(next.offset), next.message.position});
+        last_received_.emplace_back(&cursor,
+                                    LastReadMessage{static_cast<std::int64_t>(next.offset), next.message.position});
         bytes += next.message.body.size();
         messages.push_back(std::move(next.message));
       }
-      cursor.unread.erase(0, cursor.unread.size() - rest.size());
+      cursor.undecoded_messages.erase(0, cursor.undecoded_messages.size() - rest.size());
     }
     return messages;
   }
 
   const Settings& settings_;
-  Directory directory_;
-  Remoting brokers_;
+  TopicRouteCache route_cache_;
+  RemotingClient brokers_;
   std::string checkpoint_owner_{settings_.options.text("group") + ' ' + settings_.path};
-  LogPlaces queue_positions_{places_of(settings_.checkpoint, checkpoint_owner_)};
+  PositionsByTopic queue_positions_{parse_partition_checkpoint(settings_.checkpoint, checkpoint_owner_)};
   std::vector<Queue> queues_;
   std::vector<QueueCursor> cursors_;
-  std::vector<std::pair<QueueCursor*, Landmark>> last_received_;  ///< the messages of the last receive()
+  std::vector<std::pair<QueueCursor*, LastReadMessage>> last_received_;  ///< the messages of the last receive()
   std::vector<Loss> losses_;
   bool has_reported_recreation_{false};  ///< The flag keeps each queue from reporting the same recreated topic.
 };

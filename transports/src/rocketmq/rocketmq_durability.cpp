@@ -7,13 +7,14 @@
 
 namespace waybill::brokers {
 
-void examine_rocketmq(const Settings& settings, Durability& report) {
-  rocketmq::Directory directory(settings, rocketmq::Access::write);
+void check_rocketmq_durability(const Settings& settings, DurabilityReport& report) {
+  rocketmq::TopicRouteCache directory(settings, rocketmq::Access::write);
   const bool is_fixed = settings.path.find('{') == std::string::npos;
   std::set<std::string> asked;
-  for (const rocketmq::Queue& queue : directory.find(is_fixed ? settings.path : rocketmq::kModelTopic).queues) {
+  for (const rocketmq::Queue& queue :
+       directory.find(is_fixed ? settings.path : rocketmq::kAutoCreateTemplateTopic).queues) {
     if (queue.address.empty() || !asked.insert(queue.address).second) continue;
-    rocketmq::Remoting broker(settings);
+    rocketmq::RemotingClient broker(settings);
     const rocketmq::Response config = broker.await(broker.post(queue.address, {rocketmq::Operation::config}));
     if (config.code != rocketmq::Code::success) throw TransportError(config.reason());
     const std::string lines = '\n' + config.body + '\n';

@@ -9,7 +9,7 @@
 namespace waybill::brokers::rocketmq {
 namespace {
 
-constexpr std::size_t kRoomForHeader = 65536;
+constexpr std::size_t kFrameHeaderReserveBytes = 65536;
 
 Receipt::Kind kind_of_refusal(const Response& response) {
   switch (response.code) {
@@ -28,30 +28,31 @@ Receipt::Kind kind_of_refusal(const Response& response) {
 class Producer final : public IProducer {
  public:
   explicit Producer(const Settings& settings)
-      : group_(settings.options.text("group")), directory_(settings, Access::write), brokers_(settings) {}
+      : group_(settings.options.text("group")), route_cache_(settings, Access::write), brokers_(settings) {}
 
   void send(std::size_t tag, const Message& message) override {
-    const Unconfirmed sent{tag, &message};
+    const UnconfirmedMessage sent{tag, &message};
     auto properties = properties_of(message);
     if (!properties)
-      return refuse(sent, Receipt::Kind::rejected, "its properties are larger than 32 KiB, or hold U+0001 or U+0002");
-    if (message.body.size() > kLongestFrame - kRoomForHeader)
-      return refuse(sent, Receipt::Kind::rejected, "too large for a frame of 16 MiB");
-    const Directory::Entry& route = directory_.find(message.topic);
+      return add_failure_receipt(sent, Receipt::Kind::rejected,
+                                 "its properties are larger than 32 KiB, or hold U+0001 or U+0002");
+    if (message.body.size() > kMaxRemotingFrameBytes - kFrameHeaderReserveBytes)
+      return add_failure_receipt(sent, Receipt::Kind::rejected, "too large for a frame of 16 MiB");
+    const TopicRouteCache::Entry& route = route_cache_.find(message.topic);
     const std::size_t count = route.queues.size();
-    if (count == 0) return refuse(sent, Receipt::Kind::no_topic, route.refusal);
+    if (count == 0) return add_failure_receipt(sent, Receipt::Kind::no_topic, route.refusal);
     const Queue& queue =
         route.queues[message.key.empty() ? round_robin_counter_++ % count : queue_of_key(message.key, count)];
     const auto lacks_master = [](const Queue& one) { return one.address.empty(); };
     if (lacks_master(queue)) {  // in another queue it could overtake those of its key
       const bool all_do = std::all_of(route.queues.begin(), route.queues.end(), lacks_master);
-      return refuse(sent, all_do ? Receipt::Kind::no_topic : Receipt::Kind::no_partition,
-                    "broker " + queue.broker + " has no master");
+      return add_failure_receipt(sent, all_do ? Receipt::Kind::no_topic : Receipt::Kind::no_partition,
+                                 "broker " + queue.broker + " has no master");
     }
     const auto now = std::chrono::floor<std::chrono::milliseconds>(SystemClock{}.now().time_since_epoch());
     Fields fields{{"a", group_},
                   {"b", message.topic},
-                  {"c", kModelTopic},
+                  {"c", kAutoCreateTemplateTopic},
                   {"d", "4"},  // the number of queues if the broker creates the topic
                   {"e", std::to_string(queue.number)},
                   {"f", "0"},  // system flags
@@ -63,7 +64,7 @@ class Producer final : public IProducer {
   }
 
   void collect(Duration wait, std::vector<Receipt>& receipts) override {
-    for (const auto& [id, response] : brokers_.exchange(refusals_.empty() ? wait : Duration{0})) {
+    for (const auto& [id, response] : brokers_.exchange(failure_receipts_.empty() ? wait : Duration{0})) {
       const auto sent = unconfirmed_.extract(id);
       if (!sent) continue;
       if (response.code == Code::success) {
@@ -71,22 +72,22 @@ class Producer final : public IProducer {
         continue;
       }
       const Receipt::Kind kind = kind_of_refusal(response);
-      if (kind == Receipt::Kind::no_topic) directory_.forget(sent.mapped().message->topic);
-      refuse(sent.mapped(), kind, response.reason());
+      if (kind == Receipt::Kind::no_topic) route_cache_.forget(sent.mapped().message->topic);
+      add_failure_receipt(sent.mapped(), kind, response.reason());
     }
-    for (Receipt& refusal : std::exchange(refusals_, {})) receipts.push_back(std::move(refusal));
+    for (Receipt& refusal : std::exchange(failure_receipts_, {})) receipts.push_back(std::move(refusal));
   }
 
  private:
-  void refuse(Unconfirmed sent, Receipt::Kind kind, const std::string& reason) {
-    refusals_.push_back({sent.tag, kind, "topic '" + sent.message->topic + "': " + reason});
+  void add_failure_receipt(UnconfirmedMessage sent, Receipt::Kind kind, const std::string& reason) {
+    failure_receipts_.push_back({sent.tag, kind, "topic '" + sent.message->topic + "': " + reason});
   }
 
   std::string group_;
-  Directory directory_;
-  Remoting brokers_;
-  std::unordered_map<std::uint32_t, Unconfirmed> unconfirmed_;  ///< by request
-  std::vector<Receipt> refusals_;
+  TopicRouteCache route_cache_;
+  RemotingClient brokers_;
+  std::unordered_map<std::uint32_t, UnconfirmedMessage> unconfirmed_;  ///< by request
+  std::vector<Receipt> failure_receipts_;
   std::size_t round_robin_counter_{0};
 };
 

@@ -22,13 +22,13 @@ namespace {
 
 constexpr std::uint8_t kJsonHeader = 0, kBinaryHeader = 1;
 constexpr std::uint8_t kLanguageCpp = 1;
-constexpr std::uint16_t kVersion494 = 401;
-constexpr std::uint32_t kIsResponse = 1;
-constexpr std::uint32_t kCompressed = 1, kBornOnIpv6 = 1U << 4U, kStoredOnIpv6 = 1U << 5U;
+constexpr std::uint16_t kClientVersionCode = 401;
+constexpr std::uint32_t kFlagIsResponse = 1;
+constexpr std::uint32_t kFlagCompressedBody = 1, kFlagProducerHostIpv6 = 1U << 4U, kFlagBrokerHostIpv6 = 1U << 5U;
 constexpr std::uint32_t kMagic = 0xDAA320A7, kMagicOfLongTopic = 0xDAA320AB;
-constexpr char kAfterName = '\1', kAfterValue = '\2';
-constexpr std::size_t kLongestProperties = 32767;
-constexpr std::size_t kMostQueues = 65536;
+constexpr char kPropertyNameTerminator = '\1', kPropertyValueTerminator = '\2';
+constexpr std::size_t kMaxPropertiesBytes = 32767;
+constexpr std::size_t kMaxQueuesPerTopic = 65536;
 
 [[noreturn]] void malformed() { throw TransportError("the answer is not RocketMQ's remoting protocol"); }
 
@@ -52,13 +52,13 @@ std::string_view consume_length_prefixed(std::string_view& bytes) {
 }
 
 template <class Number>
-void put_number(std::size_t number, std::string& out) {
+void put_big_endian(std::size_t number, std::string& out) {
   for (std::size_t byte = sizeof(Number); byte-- > 0;) out += static_cast<char>(number >> (8 * byte));
 }
 
 template <class Size>
 void put_length_prefixed(std::string_view text, std::string& out) {
-  put_number<Size>(text.size(), out);
+  put_big_endian<Size>(text.size(), out);
   out += text;
 }
 
@@ -111,8 +111,8 @@ bool is_system_property(std::string_view name) {
          name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
 }
 
-std::string unpacked(std::string_view packed) {
-  for (std::size_t room = kLongestFrame >> 10U; room <= kLongestFrame; room *= 4) {
+std::string inflated_or_unchanged(std::string_view packed) {
+  for (std::size_t room = kMaxRemotingFrameBytes >> 10U; room <= kMaxRemotingFrameBytes; room *= 4) {
     std::string plain(room, '\0');
     uLongf size = room;
     const int result = ::uncompress(reinterpret_cast<Bytef*>(plain.data()), &size,
@@ -177,30 +177,30 @@ void append_frame(const Request& request, std::uint32_t id, std::string& out) {
     put_length_prefixed<std::uint32_t>(value, fields);
   }
   std::string header;
-  put_number<std::uint16_t>(static_cast<std::size_t>(request.operation), header);
-  put_number<std::uint8_t>(kLanguageCpp, header);
-  put_number<std::uint16_t>(kVersion494, header);
-  put_number<std::uint32_t>(id, header);
-  put_number<std::uint32_t>(0, header);            // flags
+  put_big_endian<std::uint16_t>(static_cast<std::size_t>(request.operation), header);
+  put_big_endian<std::uint8_t>(kLanguageCpp, header);
+  put_big_endian<std::uint16_t>(kClientVersionCode, header);
+  put_big_endian<std::uint32_t>(id, header);
+  put_big_endian<std::uint32_t>(0, header);        // flags
   put_length_prefixed<std::uint32_t>("", header);  // remark
   put_length_prefixed<std::uint32_t>(fields, header);
-  put_number<std::uint32_t>(4 + header.size() + request.body.size(), out);
-  put_number<std::uint32_t>(std::size_t{kBinaryHeader} << 24U | header.size(), out);
+  put_big_endian<std::uint32_t>(4 + header.size() + request.body.size(), out);
+  put_big_endian<std::uint32_t>(std::size_t{kBinaryHeader} << 24U | header.size(), out);
   out.append(header).append(request.body);
 }
 
-std::optional<Response> take_response(std::string_view& bytes) {
+std::optional<Response> consume_response(std::string_view& bytes) {
   while (bytes.size() >= 4) {
     std::string_view rest = bytes;
     const auto size = consume_big_endian<std::uint32_t>(rest);
-    if (size > kLongestFrame) malformed();
+    if (size > kMaxRemotingFrameBytes) malformed();
     if (size > rest.size()) break;
     std::string_view frame = consume_length_prefixed<std::uint32_t>(bytes);
     const auto form_and_size = consume_big_endian<std::uint32_t>(frame);
     const std::string_view header = consume_bytes(frame, form_and_size & 0xFFFFFFU);
     const auto read_header = form_and_size >> 24U == kJsonHeader ? read_json_header : read_binary_header;
     Response response{.body = std::string{frame}};
-    if ((read_header(header, response) & kIsResponse) != 0) return response;
+    if ((read_header(header, response) & kFlagIsResponse) != 0) return response;
   }
   return std::nullopt;
 }
@@ -217,7 +217,7 @@ std::vector<Queue> queues_of(std::string_view route, Access access) try {
           integer_of_json(part.at(access == Access::write ? "writeQueueNums" : "readQueueNums"));
   std::vector<Queue> queues;
   for (const auto& [broker, count] : counts) {
-    if (count > kMostQueues - queues.size() || broker.size() + masters[broker].size() > 512) malformed();
+    if (count > kMaxQueuesPerTopic - queues.size() || broker.size() + masters[broker].size() > 512) malformed();
     for (std::uint32_t number = 0; number < count; ++number) queues.push_back({broker, masters[broker], number});
   }
   return queues;
@@ -246,20 +246,21 @@ std::optional<std::string> properties_of(const Message& message) {
   std::string text;
   bool plain = true;
   const auto put = [&](std::string_view name, std::string_view value) {
-    plain =
-        plain && value.find(kAfterName) == std::string_view::npos && value.find(kAfterValue) == std::string_view::npos;
-    if (!value.empty()) text.append(name).append(1, kAfterName).append(value).append(1, kAfterValue);
+    plain = plain && value.find(kPropertyNameTerminator) == std::string_view::npos &&
+            value.find(kPropertyValueTerminator) == std::string_view::npos;
+    if (!value.empty())
+      text.append(name).append(1, kPropertyNameTerminator).append(value).append(1, kPropertyValueTerminator);
   };
   put("KEYS", message.id);
   put("TAGS", message.routing_key);
   put("WAIT", "true");  // for the disk and the replicas, where the broker is set up so
   for (const auto& [name, value] : message.headers)
     if (!is_system_property(name)) put(name, value);
-  if (!plain || text.size() > kLongestProperties) return std::nullopt;
+  if (!plain || text.size() > kMaxPropertiesBytes) return std::nullopt;
   return text;
 }
 
-PulledMessage take_message(std::string_view& bytes) {
+PulledMessage consume_pulled_message(std::string_view& bytes) {
   std::string_view record =
       consume_bytes(bytes, consume_big_endian<std::uint32_t>(bytes) - 4U);  // the size counts itself
   const auto magic = consume_big_endian<std::uint32_t>(record);
@@ -269,18 +270,18 @@ PulledMessage take_message(std::string_view& bytes) {
   const auto place_in_log = consume_big_endian<std::uint64_t>(record);
   const auto flags = consume_big_endian<std::uint32_t>(record);
   const auto host_size = [&](std::uint32_t ipv6) { return (flags & ipv6) != 0 ? 20U : 8U; };
-  consume_bytes(record, 8 + host_size(kBornOnIpv6));  // when and where it was made
+  consume_bytes(record, 8 + host_size(kFlagProducerHostIpv6));  // when and where it was made
   Message& message = pulled.message;
   message.id =
       std::to_string(place_in_log) + '-' + std::to_string(consume_big_endian<std::uint64_t>(record));  // time stored
-  consume_bytes(record, host_size(kStoredOnIpv6) + 4 + 8);  // the broker, redeliveries, transaction
+  consume_bytes(record, host_size(kFlagBrokerHostIpv6) + 4 + 8);  // the broker, redeliveries, transaction
   const std::string_view body = consume_length_prefixed<std::uint32_t>(record);
-  message.body = (flags & kCompressed) != 0 ? unpacked(body) : std::string{body};
+  message.body = (flags & kFlagCompressedBody) != 0 ? inflated_or_unchanged(body) : std::string{body};
   message.topic =
       magic == kMagic ? consume_length_prefixed<std::uint8_t>(record) : consume_length_prefixed<std::uint16_t>(record);
   for (std::string_view properties = consume_length_prefixed<std::uint16_t>(record); !properties.empty();) {
-    std::string_view value = detail::cut_word(properties, kAfterValue);
-    const std::string_view name = detail::cut_word(value, kAfterName);
+    std::string_view value = detail::cut_word(properties, kPropertyValueTerminator);
+    const std::string_view name = detail::cut_word(value, kPropertyNameTerminator);
     if (name == "TAGS") message.routing_key = value;
     // The key is the one that chose the queue if the producer tells it, and otherwise the message's look-up key.
     if (name == "__SHARDINGKEY" || (name == "KEYS" && message.key.empty())) message.key = value;

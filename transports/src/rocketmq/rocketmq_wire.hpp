@@ -15,7 +15,7 @@
 namespace waybill::brokers::rocketmq {
 
 /// A server closes the connection on a longer frame.
-inline constexpr std::size_t kLongestFrame = std::size_t{16} << 20U;
+inline constexpr std::size_t kMaxRemotingFrameBytes = std::size_t{16} << 20U;
 
 enum class Operation : std::uint16_t {
   pull = 11,
@@ -67,7 +67,7 @@ struct Response {
 void sign(Request& request, const std::string& access_key, std::string_view secret_key);
 void append_frame(const Request& request, std::uint32_t id, std::string& out);
 /// Cuts off the first response, and the server's own requests before it. Returns nullopt while it is incomplete.
-[[nodiscard]] std::optional<Response> take_response(std::string_view& bytes);
+[[nodiscard]] std::optional<Response> consume_response(std::string_view& bytes);
 
 /// A queue is RocketMQ's partition of a topic.
 struct Queue {
@@ -94,6 +94,6 @@ struct PulledMessage {
 };
 
 /// Cuts off the first message of a pull's body. What zlib can't unpack stays as it is.
-[[nodiscard]] PulledMessage take_message(std::string_view& bytes);
+[[nodiscard]] PulledMessage consume_pulled_message(std::string_view& bytes);
 
 }  // namespace waybill::brokers::rocketmq

@@ -28,40 +28,41 @@ namespace mustache = kainjow::mustache;
 using TemplateNode = mustache::component<std::string>;
 using TagType = mustache::tag_type;
 
-constexpr std::size_t kLongestTemplate = 16U << 10;  ///< the library's parser recurses, and copies each section
-constexpr std::size_t kLongestBody = 4U << 20;
+constexpr std::size_t kMaxTemplateBytes = 16U << 10;  ///< the library's parser recurses, and copies each section
+constexpr std::size_t kMaxRenderedBodyBytes = 4U << 20;
 /// Work is counted in bytes read or written; a look-up or a round of a section counts as so many more.
-constexpr std::size_t kStepCost = 16;
-constexpr std::uint64_t kWorkPerEventByte = 16;
+constexpr std::size_t kRenderBudgetPerStep = 16;
+constexpr std::uint64_t kRenderBudgetPerEventByte = 16;
 
-constexpr std::array<std::string_view, 12> kTemplateNames{
+constexpr std::array<std::string_view, 12> kTemplateVariableNames{
     "event_no", "event_type",  "event_version", "event_source", "aggregate_type", "aggregate_id",
     "topic",    "routing_key", "trace_id",      "create_time",  "payload",        "headers"};
 
 /// Says where in XML or HTML a value stands.
-enum class MarkupPlace { text, attribute, comment, cdata };
+enum class MarkupContext { text, attribute, comment, cdata };
 
 /// The template's own text in front of the value decides its place.
-MarkupPlace markup_context_after(std::string_view markup) {
+MarkupContext markup_context_after(std::string_view markup) {
   const auto is_within = [markup](std::string_view opening, std::string_view closing) {
     const std::size_t at = markup.rfind(opening);
     return at != std::string_view::npos && markup.find(closing, at) == std::string_view::npos;
   };
-  if (is_within("<![CDATA[", "]]>")) return MarkupPlace::cdata;
-  if (is_within("<!--", "-->")) return MarkupPlace::comment;
-  return is_within("<", ">") ? MarkupPlace::attribute : MarkupPlace::text;
+  if (is_within("<![CDATA[", "]]>")) return MarkupContext::cdata;
+  if (is_within("<!--", "-->")) return MarkupContext::comment;
+  return is_within("<", ">") ? MarkupContext::attribute : MarkupContext::text;
 }
 
 /// XML 1.0 has no way to write most control characters, U+FFFE and U+FFFF (2.2), so they become U+FFFD. Its parsers
 /// turn a carriage return into a line feed (2.11), and in an attribute all blanks into spaces (3.3.3); a comment must
 /// not hold two hyphens (2.5).
-std::string markup_escaped(const std::string& value, MarkupPlace place) {
+std::string markup_escaped(const std::string& value, MarkupContext markup_context) {
   constexpr std::string_view kReplacement = "\xEF\xBF\xBD";
   std::string text;
   for (const char c : mustache::html_escape(value)) {
-    const bool would_change = place == MarkupPlace::attribute ? c != ' ' && is_json_blank(c)
-                              : place == MarkupPlace::comment ? c == '-'
-                                                              : c == '\r' && place == MarkupPlace::text;
+    const bool would_change = markup_context == MarkupContext::attribute ? c != ' ' && is_json_blank(c)
+                              : markup_context == MarkupContext::comment
+                                  ? c == '-'
+                                  : c == '\r' && markup_context == MarkupContext::text;
     if (would_change)
       text += "&#" + std::to_string(c) + ";";
     else if (static_cast<unsigned char>(c) < ' ' && !is_json_blank(c))
@@ -75,9 +76,9 @@ std::string markup_escaped(const std::string& value, MarkupPlace place) {
 struct TemplateTag {
   TagType type;
   std::vector<std::string> name;  ///< The name `.` has no parts.
-  bool in_string;                 ///< The tag is within a string of a JSON body.
-  MarkupPlace place;              ///< The place applies to a body of XML or HTML.
-  std::size_t cost;               ///< The cost is charged for the look-up and for each round of a section.
+  bool in_json_string;            ///< The tag is within a string of a JSON body.
+  MarkupContext markup_context;   ///< The place applies to a body of XML or HTML.
+  std::size_t render_cost;        ///< The cost is charged for the look-up and for each round of a section.
 };
 
 /// Calls `drop(at)` for each comma of JSON text that is followed by `]` or `}`: Mustache can't tell a list's last
@@ -85,8 +86,8 @@ struct TemplateTag {
 template <class Drop>
 void find_trailing_commas(std::string_view json, const Drop& drop) {
   JsonStringState state;
-  for (std::size_t at = 0; at < json.size(); state.take(json[at++])) {
-    if (json[at] != ',' || state.inside()) continue;
+  for (std::size_t at = 0; at < json.size(); state.feed(json[at++])) {
+    if (json[at] != ',' || state.is_in_string()) continue;
     const std::size_t next = json.find_first_not_of(" \t\r\n", at + 1);
     if (next != std::string_view::npos && (json[next] == ']' || json[next] == '}')) drop(at);
   }
@@ -112,7 +113,7 @@ class TemplateReader {
   }
 
   /// The rewritten template uses delimiters that check_characters() lets no template hold.
-  std::string numbered{"{{=\1 \2=}}"};
+  std::string template_with_tag_indexes{"{{=\1 \2=}}"};
   std::vector<TemplateTag> tags;
 
  private:
@@ -127,7 +128,7 @@ class TemplateReader {
   void check_characters() const {
     if (detail::trim(text_).empty()) fail(0, "it is empty");
     if (!utf8_length(text_)) fail(0, "it is not UTF-8");
-    if (text_.size() > kLongestTemplate) fail(kLongestTemplate, "a template has at most 16 KiB");
+    if (text_.size() > kMaxTemplateBytes) fail(kMaxTemplateBytes, "a template has at most 16 KiB");
     for (std::size_t at = 0; at < text_.size(); ++at)
       if (static_cast<unsigned char>(text_[at]) < ' ' && !is_json_blank(text_[at])) fail(at, "a control character");
   }
@@ -136,8 +137,8 @@ class TemplateReader {
   void read(const TemplateNode& parent, std::size_t depth, bool in_value) {
     for (const TemplateNode& node : parent.children) {
       if (node.is_text()) {
-        numbered += node.text;
-        if (is_json_) std::for_each(node.text.begin(), node.text.end(), [&](char c) { state_.take(c); });
+        template_with_tag_indexes += node.text;
+        if (is_json_) std::for_each(node.text.begin(), node.text.end(), [&](char c) { state_.feed(c); });
       } else if (node.tag.type == TagType::partial) {
         fail(node.position, "a template can't include another");
       } else if (state_.within_escape()) {
@@ -145,40 +146,44 @@ class TemplateReader {
       } else if (node.tag.is_section_begin()) {
         read_section(node, depth, in_value);
       } else if (node.tag.type == TagType::variable || node.tag.type == TagType::unescaped_variable) {
-        numbered += "\1&" + add_tag(node, in_value) + "\2";
+        template_with_tag_indexes += "\1&" + add_tag(node, in_value) + "\2";
       }
     }
   }
 
   void read_section(const TemplateNode& node, std::size_t depth, bool in_value) {
-    if (depth == kDeepestShape) fail(node.position, "more than " + std::to_string(depth) + " sections in one another");
+    if (depth == kMaxNestingDepth)
+      fail(node.position, "more than " + std::to_string(depth) + " sections in one another");
     const bool is_inverted = node.tag.type == TagType::section_begin_inverted;
-    const bool in_string = state_.inside();
+    const bool in_json_string = state_.is_in_string();
     const std::string number = add_tag(node, in_value);
     if (is_inverted) inverted_section_names_.insert(node.tag.name);
-    numbered += (is_inverted ? "\1^" : "\1#") + number + "\2";
+    template_with_tag_indexes += (is_inverted ? "\1^" : "\1#") + number + "\2";
     read(node, depth + 1, in_value || !is_inverted);
-    numbered += "\1/" + number + "\2";
+    template_with_tag_indexes += "\1/" + number + "\2";
     // Else the event would decide whether later values stand in a string.
-    if (state_.inside() != in_string || state_.within_escape())
+    if (state_.is_in_string() != in_json_string || state_.within_escape())
       fail(node.position, "the quotes in this section are not in pairs");
   }
 
   std::string add_tag(const TemplateNode& node, bool in_value) {
     const std::string& name = node.tag.name;
-    std::vector<std::string> parts = parts_of_name(name);
+    std::vector<std::string> parts = split_dotted_name(name);
     if ((parts.empty() && name != ".") || name.find_first_of("{}") != std::string::npos)
       fail(node.position, "'" + name + "' is not a name");
     const std::string first = parts.empty() ? name : parts.front();
-    if (!in_value && std::find(kTemplateNames.begin(), kTemplateNames.end(), first) == kTemplateNames.end()) {
-      const std::vector<std::string> known(kTemplateNames.begin(), kTemplateNames.end());
+    if (!in_value && std::find(kTemplateVariableNames.begin(), kTemplateVariableNames.end(), first) ==
+                         kTemplateVariableNames.end()) {
+      const std::vector<std::string> known(kTemplateVariableNames.begin(), kTemplateVariableNames.end());
       const std::string near = nearest_name(first, known);
       fail(node.position,
            "an event has no '" + first + "'; did you mean " + (near.empty() ? "payload." + name : near) + "?");
     }
     const std::size_t length = node.tag.section_text ? node.tag.section_text->size() : 0;
-    const MarkupPlace place = is_json_ ? MarkupPlace::text : markup_context_after(numbered);
-    tags.push_back({node.tag.type, std::move(parts), state_.inside(), place, kStepCost + name.size() + length});
+    const MarkupContext markup_context =
+        is_json_ ? MarkupContext::text : markup_context_after(template_with_tag_indexes);
+    tags.push_back({node.tag.type, std::move(parts), state_.is_in_string(), markup_context,
+                    kRenderBudgetPerStep + name.size() + length});
     return std::to_string(tags.size() - 1);
   }
 
@@ -186,7 +191,7 @@ class TemplateReader {
   /// Every character stays where it is, so a fault in the sample is at its place in the template.
   void check_json(const TemplateNode& root, bool inverted) const {
     std::string sample(text_.size(), ' ');
-    put_sample(root, inverted, sample);
+    write_sample_rendering(root, inverted, sample);
     find_trailing_commas(sample, [&](std::size_t at) { sample[at] = ' '; });
     const std::optional<std::string> fault = json_fault(sample);
     if (!fault) return;
@@ -196,13 +201,13 @@ class TemplateReader {
                  "; another kind of body needs content_type");
   }
 
-  void put_sample(const TemplateNode& parent, bool inverted, std::string& sample) const {
+  void write_sample_rendering(const TemplateNode& parent, bool inverted, std::string& sample) const {
     for (const TemplateNode& node : parent.children) {
       const TagType type = node.tag.type;
       if (node.is_text()) sample.replace(node.position, node.text.size(), node.text);
       if (type == TagType::variable || type == TagType::unescaped_variable) sample[node.position] = '0';
       if (type == TagType::section_begin ? !inverted || !inverted_section_names_.contains(node.tag.name) : inverted)
-        put_sample(node, inverted, sample);
+        write_sample_rendering(node, inverted, sample);
     }
   }
 
@@ -219,37 +224,39 @@ class EventValues final : public mustache::basic_context<std::string> {
   EventValues(const std::vector<TemplateTag>& tags, BodyType type, const Event& event)
       : tags_(tags),
         type_(type),
-        columns_(to_json(event, false)),
-        render_budget_left_(kLongestBody + kWorkPerEventByte * (columns_.size() + event.event_payload.size())) {
-    Members& root = objects_[columns_.data()];
-    for (const auto& [column, value] : json_fields(columns_, columns_.size())) {
+        event_json_(to_json(event, false)),
+        render_budget_left_(kMaxRenderedBodyBytes +
+                            kRenderBudgetPerEventByte * (event_json_.size() + event.event_payload.size())) {
+    Members& root = parsed_objects_[event_json_.data()];
+    for (const auto& [column, value] : json_fields(event_json_, event_json_.size())) {
       const std::string name = column == "event_headers" ? "headers" : column;
-      if (std::find(kTemplateNames.begin(), kTemplateNames.end(), name) != kTemplateNames.end()) root[name] = value;
+      if (std::find(kTemplateVariableNames.begin(), kTemplateVariableNames.end(), name) != kTemplateVariableNames.end())
+        root[name] = value;
     }
     root["payload"] = detail::trim(event.event_payload);
-    frames_.push_back({columns_, {}});
+    frames_.push_back({event_json_, {}});
   }
 
   const mustache::data* get(const std::string& number) const override {
     const TemplateTag& tag = tags_[std::stoul(number)];
-    spend_render_budget(tag.cost);
+    spend_render_budget(tag.render_cost);
     const std::string_view value = find(tag.name);
     if (tag.type == TagType::section_begin_inverted)
       return section_items_of(value).values.empty() ? nullptr : &true_value_;
     if (tag.type == TagType::section_begin) {
-      section_ = {&section_items_of(value), tag.cost};
-      return &section_.rounds->list;
+      section_ = {&section_items_of(value), tag.render_cost};
+      return &section_.items->list;
     }
-    const std::string text = written(value, tag);
+    const std::string text = escaped_for_body(value, tag);
     spend_render_budget(std::max(text.size(), value.size()));
     text_ = mustache::data{text};
     return &text_;
   }
 
   void push(const mustache::data* round) override {
-    spend_render_budget(section_.cost);
-    const SectionItems& rounds = *section_.rounds;
-    frames_.push_back({rounds.values[static_cast<std::size_t>(round - rounds.list.list_value().data())], section_});
+    spend_render_budget(section_.render_cost);
+    const SectionItems& items = *section_.items;
+    frames_.push_back({items.values[static_cast<std::size_t>(round - items.list.list_value().data())], section_});
   }
 
   void pop() override {
@@ -267,8 +274,8 @@ class EventValues final : public mustache::basic_context<std::string> {
     mustache::data list{mustache::data::type::list};
   };
   struct Section {
-    const SectionItems* rounds{nullptr};
-    std::size_t cost{0};
+    const SectionItems* items{nullptr};
+    std::size_t render_cost{0};
   };
   struct Frame {
     std::string_view value;
@@ -283,7 +290,7 @@ class EventValues final : public mustache::basic_context<std::string> {
   /// Returns "" if there is no such member.
   std::string_view member_of(std::string_view object, const std::string& name) const {
     if (!object.starts_with('{')) return {};
-    const auto [members, is_new] = objects_.try_emplace(object.data());
+    const auto [members, is_new] = parsed_objects_.try_emplace(object.data());
     if (is_new) {
       spend_render_budget(object.size());
       for (const auto& [key, value] : json_fields(object, object.size())) members->second[key] = detail::trim(value);
@@ -304,37 +311,37 @@ class EventValues final : public mustache::basic_context<std::string> {
 
   const SectionItems& section_items_of(std::string_view value) const {
     const auto [found, is_new] = section_items_.try_emplace(value.data());
-    SectionItems& rounds = found->second;
-    if (!is_new || value.empty() || value == "null" || value == "false" || value == "\"\"") return rounds;
-    rounds.values = value.starts_with('[') ? split_array(value, value.size()) : std::vector{value};
-    spend_render_budget(value.size() + kStepCost * rounds.values.size());
-    for (std::string_view& element : rounds.values) {
+    SectionItems& items = found->second;
+    if (!is_new || value.empty() || value == "null" || value == "false" || value == "\"\"") return items;
+    items.values = value.starts_with('[') ? split_array(value, value.size()) : std::vector{value};
+    spend_render_budget(value.size() + kRenderBudgetPerStep * items.values.size());
+    for (std::string_view& element : items.values) {
       element = detail::trim(element);
-      rounds.list.push_back(true_value_);
+      items.list.push_back(true_value_);
     }
-    return rounds;
+    return items;
   }
 
-  std::string written(std::string_view value, const TemplateTag& tag) const {
-    if (type_ == BodyType::json && !tag.in_string) return std::string{value.empty() ? "null" : value};
+  std::string escaped_for_body(std::string_view value, const TemplateTag& tag) const {
+    if (type_ == BodyType::json && !tag.in_json_string) return std::string{value.empty() ? "null" : value};
     if (value == "null") return {};
     const bool is_string = value.starts_with('"');
     if (type_ == BodyType::json)
       return is_string ? std::string{value.substr(1, value.size() - 2)} : json_escaped(value);
     std::string text = is_string ? json_unquote(value) : std::string{value};
-    if (type_ == BodyType::markup) return markup_escaped(text, tag.place);
+    if (type_ == BodyType::markup) return markup_escaped(text, tag.markup_context);
     if (type_ == BodyType::form) percent_encode(std::exchange(text, {}), PlainCharacters(""), text);
     return text;
   }
 
   const std::vector<TemplateTag>& tags_;
   BodyType type_;
-  std::string columns_;
+  std::string event_json_;
   std::vector<Frame> frames_;
   const mustache::data true_value_{true};
   // The library's interface is const, though it asks for one value after the other.
   mutable std::uint64_t render_budget_left_;
-  mutable std::map<const char*, Members> objects_;  ///< The key is where their text begins.
+  mutable std::map<const char*, Members> parsed_objects_;  ///< The key is where their text begins.
   mutable std::map<const char*, SectionItems> section_items_;
   mutable Section section_;      ///< The rounds of this section begin next.
   mutable mustache::data text_;  ///< The last value that was asked for.
@@ -345,20 +352,21 @@ class EventValues final : public mustache::basic_context<std::string> {
 struct BodyTemplate::Compiled {
   BodyType type;
   std::vector<TemplateTag> tags;
-  mustache::mustache numbered;
+  mustache::mustache template_with_tag_indexes;
 };
 
 BodyTemplate::BodyTemplate(const std::string& option, const std::string& text, BodyType type) {
   TemplateReader reader(option, text, type);
-  compiled_ = std::make_unique<Compiled>(Compiled{type, std::move(reader.tags), mustache::mustache{reader.numbered}});
+  compiled_ = std::make_unique<Compiled>(
+      Compiled{type, std::move(reader.tags), mustache::mustache{reader.template_with_tag_indexes}});
 }
 
 BodyTemplate::~BodyTemplate() = default;
 
 std::string BodyTemplate::render(const Event& event) {
   EventValues values(compiled_->tags, compiled_->type, event);
-  const std::string rendered = compiled_->numbered.render(values);
-  if (rendered.size() > kLongestBody) throw InvalidEvent("", "template: the body has more than 4 MiB");
+  const std::string rendered = compiled_->template_with_tag_indexes.render(values);
+  if (rendered.size() > kMaxRenderedBodyBytes) throw InvalidEvent("", "template: the body has more than 4 MiB");
   if (compiled_->type != BodyType::json) {
     if (!utf8_length(rendered)) throw InvalidEvent("", "template: a value holds half of a surrogate pair");
     return json_literal(rendered);

@@ -7,8 +7,8 @@
 
 namespace waybill::transports {
 
-/// Splits a name like `a.b.c`. Returns nothing if a part is empty or there are more than kDeepestShape.
-[[nodiscard]] std::vector<std::string> parts_of_name(std::string_view name);
+/// Splits a name like `a.b.c`. Returns nothing if a part is empty or there are more than kMaxNestingDepth.
+[[nodiscard]] std::vector<std::string> split_dotted_name(std::string_view name);
 
 /// Immutable, thread-safe.
 class FieldPicker {
@@ -22,11 +22,11 @@ class FieldPicker {
  private:
   struct Member {
     std::string name;
-    bool whole{false};
-    std::vector<Member> members{};  ///< These are wanted of it, sorted by name, unless `whole` is set.
+    bool keeps_whole_value{false};
+    std::vector<Member> members{};  ///< These are wanted of it, sorted by name, unless `keeps_whole_value` is set.
     bool operator<(const std::string& other) const { return name < other; }
   };
-  static void put(const Member& wanted, std::string_view value, std::string& out);
+  static void append_picked(const Member& wanted, std::string_view value, std::string& out);
 
   Member root_;
 };

@@ -9,7 +9,7 @@
 namespace waybill::transports {
 
 /// Names with more parts, and sections within more others, are refused.
-inline constexpr std::size_t kDeepestShape = 16;
+inline constexpr std::size_t kMaxNestingDepth = 16;
 
 /// Returns the text as it stands between the quotes of a JSON string.
 [[nodiscard]] inline std::string json_escaped(std::string_view text) {
@@ -30,20 +30,20 @@ inline constexpr std::size_t kDeepestShape = 16;
 /// Follows JSON text character by character, to tell what stands within a string.
 class JsonStringState {
  public:
-  void take(char c) {
-    if (escape_ > 0)
-      escape_ = c == 'u' ? 4 : escape_ - 1;
+  void feed(char c) {
+    if (escape_characters_left_ > 0)
+      escape_characters_left_ = c == 'u' ? 4 : escape_characters_left_ - 1;
     else if (c == '"')
-      inside_ = !inside_;
-    else if (c == '\\' && inside_)
-      escape_ = 1;
+      is_in_string_ = !is_in_string_;
+    else if (c == '\\' && is_in_string_)
+      escape_characters_left_ = 1;
   }
-  [[nodiscard]] bool inside() const noexcept { return inside_; }
-  [[nodiscard]] bool within_escape() const noexcept { return escape_ > 0; }
+  [[nodiscard]] bool is_in_string() const noexcept { return is_in_string_; }
+  [[nodiscard]] bool within_escape() const noexcept { return escape_characters_left_ > 0; }
 
  private:
-  bool inside_{false};
-  int escape_{0};  ///< The number of characters that the current escape still lacks.
+  bool is_in_string_{false};
+  int escape_characters_left_{0};  ///< The number of characters that the current escape still lacks.
 };
 
 }  // namespace waybill::transports

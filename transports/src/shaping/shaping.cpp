@@ -28,13 +28,13 @@ constexpr std::array<OptionSpec, 3> kShapingOptions{{
 }};
 
 /// A relay sizes its batches and windows by the stored payloads, and a template can make much of little.
-constexpr std::size_t kMostBatchGrowth = 16U << 20;
+constexpr std::size_t kMaxAddedPayloadBytes = 16U << 20;
 
 /// Thread-compatible.
-class PayloadShape {
+class PayloadRewriter {
  public:
   /// Takes the options of shaping out of the URL, since the wrapped transport does not know them.
-  explicit PayloadShape(Url& url) {
+  explicit PayloadRewriter(Url& url) {
     if (const std::string* list = url.option("fields")) fields_.emplace(*list);
     const std::string* text = url.option("template");
     const std::string* file = url.option("template_file");
@@ -47,7 +47,7 @@ class PayloadShape {
       if (lines.ends_with('\n')) lines.pop_back();  // An editor's last line feed would end up in a form's value.
       template_.emplace("template_file '" + *file + "'", lines, type);
     }
-    if (const std::string* replay = url.option("replay"); replay != nullptr && !replay->empty() && changes())
+    if (const std::string* replay = url.option("replay"); replay != nullptr && !replay->empty() && changes_payload())
       throw ConfigError("a replay sends payloads as they are stored: leave out replay, or fields and template");
     std::erase_if(url.query, [](const auto& option) {
       return std::any_of(kShapingOptions.begin(), kShapingOptions.end(),
@@ -55,7 +55,7 @@ class PayloadShape {
     });
   }
 
-  [[nodiscard]] bool changes() const noexcept { return fields_ || template_; }
+  [[nodiscard]] bool changes_payload() const noexcept { return fields_ || template_; }
 
   /// Throws InvalidEvent.
   [[nodiscard]] Event apply(Event event) {
@@ -75,7 +75,7 @@ class PayloadShape {
 /// Shapes each event when it begins, and keeps the result until it ends.
 class ShapingSender final : public ForwardingSender {
  public:
-  ShapingSender(ISender& inner, PayloadShape& shape) : ForwardingSender(inner), shape_(shape) {}
+  ShapingSender(ISender& inner, PayloadRewriter& shape) : ForwardingSender(inner), rewriter_(shape) {}
 
   void abandon() noexcept override {
     ForwardingSender::abandon();
@@ -87,11 +87,11 @@ class ShapingSender final : public ForwardingSender {
   struct ShapedEvent : BegunEvent {
     BegunEvent* original{nullptr};
     Event copy{};
-    std::size_t growth{0};
+    std::size_t added_bytes{0};
   };
 
   BegunEvent* begin_next() override {
-    while (added_payload_bytes_ <= kMostBatchGrowth) {
+    while (added_payload_bytes_ <= kMaxAddedPayloadBytes) {
       BegunEvent* next = ForwardingSender::begin_next();
       if (next == nullptr) break;
       try {
@@ -104,7 +104,7 @@ class ShapingSender final : public ForwardingSender {
   }
 
   BegunEvent* begin_follower(BegunEvent& last) override {
-    if (added_payload_bytes_ > kMostBatchGrowth) return nullptr;
+    if (added_payload_bytes_ > kMaxAddedPayloadBytes) return nullptr;
     BegunEvent* next = ForwardingSender::begin_follower(*static_cast<ShapedEvent&>(last).original);
     try {
       return next == nullptr ? nullptr : shaped(*next);
@@ -115,54 +115,54 @@ class ShapingSender final : public ForwardingSender {
   }
 
   void end(BegunEvent& delivery, Outcome outcome) override {
-    ForwardingSender::end(forget(delivery), std::move(outcome));
+    ForwardingSender::end(release_shaped_copy(delivery), std::move(outcome));
   }
-  void put_back(BegunEvent& delivery) override { ForwardingSender::put_back(forget(delivery)); }
+  void put_back(BegunEvent& delivery) override { ForwardingSender::put_back(release_shaped_copy(delivery)); }
 
   /// Throws InvalidEvent.
   BegunEvent* shaped(BegunEvent& original) {
-    Event copy = shape_.apply(*original.event);
+    Event copy = rewriter_.apply(*original.event);
     const std::size_t size = copy.event_payload.size();
     ShapedEvent& one = shaped_in_flight_[&original];
     one = {{&one.copy, original.budget},
            &original,
            std::move(copy),
            size - std::min(size, original.event->event_payload.size())};
-    added_payload_bytes_ += one.growth;
+    added_payload_bytes_ += one.added_bytes;
     return &one;
   }
 
   /// Returns the window's own delivery.
-  BegunEvent& forget(BegunEvent& delivery) {
+  BegunEvent& release_shaped_copy(BegunEvent& delivery) {
     const auto& one = static_cast<ShapedEvent&>(delivery);
     BegunEvent& original = *one.original;
-    added_payload_bytes_ -= one.growth;
+    added_payload_bytes_ -= one.added_bytes;
     shaped_in_flight_.erase(&original);
     return original;
   }
 
-  PayloadShape& shape_;
+  PayloadRewriter& rewriter_;
   std::unordered_map<const BegunEvent*, ShapedEvent> shaped_in_flight_;
   std::size_t added_payload_bytes_{0};  ///< How many bytes larger the payloads under way are than the stored ones.
 };
 
 class ShapingTransport final : public ITransport {
  public:
-  ShapingTransport(std::unique_ptr<PayloadShape> shape, std::unique_ptr<ITransport> inner)
-      : shape_(std::move(shape)), inner_(std::move(inner)) {}
+  ShapingTransport(std::unique_ptr<PayloadRewriter> shape, std::unique_ptr<ITransport> inner)
+      : rewriter_(std::move(shape)), inner_(std::move(inner)) {}
 
   [[nodiscard]] std::vector<Outcome> deliver(std::span<const Event> events, Duration budget) override {
     const auto begun = std::chrono::steady_clock::now();
     const auto spent = [&] { return std::chrono::duration_cast<Duration>(std::chrono::steady_clock::now() - begun); };
     std::vector<Event> shaped;
     std::size_t bytes = 0;
-    std::size_t most_bytes = kMostBatchGrowth;
+    std::size_t most_bytes = kMaxAddedPayloadBytes;
     // Until the inner transport has answered, `delivered` only marks the events that are passed to it.
     std::vector<Outcome> outcomes = deliver_in_order(events, [&](const Event& event) {
       if (&event != events.data() && (bytes > most_bytes || spent() > budget / 4))
         return Outcome::not_attempted("the batch has no room or time left for shaping");
       try {
-        bytes += shaped.emplace_back(shape_->apply(event)).event_payload.size();
+        bytes += shaped.emplace_back(rewriter_->apply(event)).event_payload.size();
         most_bytes += event.event_payload.size();
         return Outcome::delivered();
       } catch (const InvalidEvent& error) {
@@ -174,7 +174,7 @@ class ShapingTransport final : public ITransport {
     std::size_t next = 0;
     for (Outcome& outcome : outcomes)
       if (outcome.kind == Outcome::Kind::delivered) outcome = std::move(sent.at(next++));
-    hold_back_rejected(events, outcomes);
+    defer_out_of_order_rejections(events, outcomes);
     return outcomes;
   }
 
@@ -182,13 +182,13 @@ class ShapingTransport final : public ITransport {
 
   [[nodiscard]] ISender* window_sender() override {
     if (ISender* inner = sender_ ? nullptr : inner_->window_sender())
-      sender_ = std::make_unique<ShapingSender>(*inner, *shape_);
+      sender_ = std::make_unique<ShapingSender>(*inner, *rewriter_);
     return sender_.get();
   }
 
  private:
   /// An event is rejected only in its turn. The transport's own outcomes keep the order, and may say `claim_again`.
-  static void hold_back_rejected(std::span<const Event> events, std::span<Outcome> outcomes) {
+  static void defer_out_of_order_rejections(std::span<const Event> events, std::span<Outcome> outcomes) {
     StoppedAggregates stopped;
     for (std::size_t at = 0; at < events.size(); ++at) {
       Outcome in_turn = deliver_in_turn(stopped, events[at], [&](const Event&) { return outcomes[at]; });
@@ -196,7 +196,7 @@ class ShapingTransport final : public ITransport {
     }
   }
 
-  std::unique_ptr<PayloadShape> shape_;
+  std::unique_ptr<PayloadRewriter> rewriter_;
   std::unique_ptr<ShapingSender> sender_;  ///< It ends last, since the transport may refer to its events.
   std::unique_ptr<ITransport> inner_;
 };
@@ -218,9 +218,9 @@ TransportRegistry::Entry with_shaping(TransportRegistry::Entry entry) {
   entry.open = [open = std::move(entry.open), specs = entry.options](
                    Url url, const OpenContext& context) -> std::unique_ptr<ITransport> {
     const Options checked(url, specs);  // here, so that a mistyped `fields` is recognised
-    auto shape = std::make_unique<PayloadShape>(url);
+    auto shape = std::make_unique<PayloadRewriter>(url);
     std::unique_ptr<ITransport> inner = open(url, context);
-    if (!shape->changes()) return inner;
+    if (!shape->changes_payload()) return inner;
     return std::make_unique<ShapingTransport>(std::move(shape), std::move(inner));
   };
   if (entry.check_address)
@@ -236,6 +236,6 @@ TransportRegistry::Entry with_shaping(TransportRegistry::Entry entry) {
   return entry;
 }
 
-void check_and_remove_shaping(Url& url) { const PayloadShape shape(url); }
+void check_and_remove_shaping(Url& url) { const PayloadRewriter shape(url); }
 
 }  // namespace waybill::transports

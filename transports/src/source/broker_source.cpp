@@ -29,7 +29,7 @@ class BrokerSource final : public IEventSource {
         options_(std::move(options)),
         context_(std::move(context)),
         sink_(kind_, options_, context_, [this](const StorageError& error) { return wait_for_store(error); }),
-        health_(kind_.name, kind_.in_flight, kind_.longest_call) {}
+        health_(kind_.name, kind_.in_flight, kind_.hang_threshold) {}
 
   void prepare() noexcept override {
     try {
@@ -64,22 +64,22 @@ class BrokerSource final : public IEventSource {
 
   // A source that ends by itself (a drain, or a `count`) stops renewing its lease, but its events must still go out.
   [[nodiscard]] bool allows_delivery() const noexcept override {
-    if (kind_.allows_delivery == nullptr || sink_.is_durable() || drain_ || options_.count != 0) return true;
+    if (kind_.allows_delivery == nullptr || sink_.is_durable() || is_draining_ || options_.count != 0) return true;
     return is_open_ && kind_.allows_delivery(*consumer_);
   }
 
  private:
   using Clock = std::chrono::steady_clock;
-  static constexpr Duration kWait = std::chrono::seconds{1};
+  static constexpr Duration kReceiveWait = std::chrono::seconds{1};
 
   void consume() {
     open_consumer();
     for (bool more = true; more && !stop_.is_stopped();) {
       try {
-        more = step();
+        more = receive_and_store_once();
       } catch (const TransportError& error) {
         save_progress();
-        if (drain_) throw;
+        if (is_draining_) throw;
         health_.set_denied(dynamic_cast<const SourceDenied*>(&error) != nullptr);
         more = back_off(error.what());
       }
@@ -88,33 +88,34 @@ class BrokerSource final : public IEventSource {
 
   void open_consumer() {
     std::string reader;
-    access_metadata([&] { reader = store_origin(sink_.plain_store()); });
-    access_metadata([&] { stored_position_ = read_source_place(sink_.plain_store(), sink_.source()); });
+    access_metadata([&] { reader = store_origin(sink_.undecorated_store()); });
+    access_metadata([&] { stored_position_ = read_source_place(sink_.undecorated_store(), sink_.source()); });
     last_refused_bytes_ = stored_position_.wanted_bytes;
     consumer_ = kind_.open(sink_, context_, std::move(reader), stored_position_.checkpoint);
     is_open_ = true;
-    update_room();
+    update_store_capacity();
   }
 
   /// Returns false when the source is done.
-  bool step() {
+  bool receive_and_store_once() {
     const bool was_ready = consumer_->ready();
-    health_.wait_for(kind_.peer);
-    const Duration wait = was_ready ? kWait : kWait / 10;
+    health_.note_call_started(kind_.peer_description);
+    const Duration wait = was_ready ? kReceiveWait : kReceiveWait / 10;
     const bool has_taken =
         kind_.receive_rows != nullptr ? take(kind_.receive_rows(*consumer_, wait)) : take(consumer_->receive(wait));
     const std::string trouble = source_trouble();
     if (!trouble.empty())
       warn(trouble);
     else if (has_taken || consumer_->ready())
-      announce();
+      report_healthy();
     else if (const std::optional<LogLag> measured = measured_lag())
-      health_.catch_up(*measured);
+      health_.note_lag_without_rows(*measured);
     const auto now = Clock::now();
-    if (has_taken || !was_ready) quiet_since_ = now;
+    if (has_taken || !was_ready) idle_since_ = now;
     if (options_.count != 0 && sink_.counts().taken >= options_.count) return false;
-    if (!drain_) return true;
-    const bool drained = consumer_->ready() && (kind_.knows_end || now - quiet_since_ >= kWait * 9 / 10);
+    if (!is_draining_) return true;
+    const bool drained =
+        consumer_->ready() && (kind_.is_ready_only_at_end || now - idle_since_ >= kReceiveWait * 9 / 10);
     if (drained && !trouble.empty()) throw TransportError(trouble);
     return !drained;
   }
@@ -125,10 +126,10 @@ class BrokerSource final : public IEventSource {
     health_.received(batch);
     save_progress();
     if (batch.empty()) {
-      update_room();
+      update_store_capacity();
       return false;
     }
-    health_.wait_for(options_.inbox.empty() ? "its store" : "the receiver of its events or its store");
+    health_.note_call_started(options_.inbox.empty() ? "its store" : "the receiver of its events or its store");
     try {
       sink_.take(batch);
     } catch (const StorageError&) {
@@ -136,8 +137,8 @@ class BrokerSource final : public IEventSource {
       throw;
     }
     last_refused_bytes_ = 0;
-    update_room();
-    health_.wait_for(kind_.peer);
+    update_store_capacity();
+    health_.note_call_started(kind_.peer_description);
     consumer_->acknowledge();
     save_progress();
     return true;
@@ -149,14 +150,14 @@ class BrokerSource final : public IEventSource {
     try {
       last_refused_bytes_ = sink_.refused_bytes();
       consumer_->set_room(0);
-      if (sink_.kept() > 0) consumer_->acknowledge_first(sink_.kept());
+      if (sink_.stored_message_count() > 0) consumer_->acknowledge_first(sink_.stored_message_count());
       save_progress();
     } catch (const std::exception& error) {
       log_(LogLevel::warning, error.what());
     }
   }
 
-  void update_room() {
+  void update_store_capacity() {
     store_capacity_left_ = sink_.room(last_refused_bytes_);
     consumer_->set_room(store_capacity_left_);
   }
@@ -170,7 +171,7 @@ class BrokerSource final : public IEventSource {
   /// Publishes the counts, and stores the losses and the checkpoint. The losses are stored first: after a crash between
   /// the two, a saved checkpoint would keep the next run from noticing them.
   void save_progress() {
-    health_.wait_for("its store");
+    health_.note_call_started("its store");
     const std::vector<brokers::Loss> losses = consumer_->take_losses();
     SourceStatus& counts = sink_.counts();
     for (const brokers::Loss& loss : losses)
@@ -178,11 +179,11 @@ class BrokerSource final : public IEventSource {
     health_.count(counts);
     for (const brokers::Loss& loss : losses) {
       log_(LogLevel::warning, loss_in_words(loss.count.value_or(0), 0) + ": " + loss.reason);
-      access_metadata([&] { record_loss(sink_.plain_store(), sink_.source(), loss.count, loss.reason); });
+      access_metadata([&] { record_loss(sink_.undecorated_store(), sink_.source(), loss.count, loss.reason); });
     }
     const SourcePlace place{consumer_->checkpoint(), last_refused_bytes_};
     if (place != std::exchange(stored_position_, place))
-      access_metadata([&] { write_source_place(sink_.plain_store(), sink_.source(), place); });
+      access_metadata([&] { write_source_place(sink_.undecorated_store(), sink_.source(), place); });
   }
 
   /// Reads or writes the source's metadata entries. If that is denied, the source continues without them, so that an
@@ -199,16 +200,16 @@ class BrokerSource final : public IEventSource {
 
   /// A drain ends at any error except a lock, because it is normal that other writers hold one.
   bool wait_for_store(const StorageError& error) {
-    return (error.code() == ErrorCode::busy || !drain_) && back_off(error.what());
+    return (error.code() == ErrorCode::busy || !is_draining_) && back_off(error.what());
   }
 
   /// Reports the trouble and waits before the next try, keeping the consumer alive. Returns false if the source was
   /// stopped.
   bool back_off(const std::string& trouble) {
     warn(trouble + "; trying again");
-    for (Duration left = backoff_.next(); left > Duration{0}; left -= kWait) {
-      health_.wait_for("its store or its broker");
-      if (!stop_.sleep(std::min(left, kWait))) return false;
+    for (Duration left = backoff_.next(); left > Duration{0}; left -= kReceiveWait) {
+      health_.note_call_started("its store or its broker");
+      if (!stop_.sleep(std::min(left, kReceiveWait))) return false;
       try {
         if (consumer_) consumer_->keep_alive();
       } catch (const TransportError& error) {
@@ -227,7 +228,7 @@ class BrokerSource final : public IEventSource {
     return kind_.measured_lag != nullptr ? kind_.measured_lag(*consumer_) : std::nullopt;
   }
 
-  void announce() {
+  void report_healthy() {
     const bool has_recovered = health_.report("", consumer_->lag(), measured_lag());
     if (!std::exchange(has_logged_start_, true) || has_recovered) log_(LogLevel::info, "consuming " + kind_.shown);
     backoff_.reset();
@@ -236,7 +237,7 @@ class BrokerSource final : public IEventSource {
   const SourceKind kind_;
   const BrokerSourceOptions options_;
   const SourceContext context_;
-  const bool drain_{context_.drain};
+  const bool is_draining_{context_.drain};
   const LogSink& log_{context_.log};
   MessageSink sink_;
   std::unique_ptr<brokers::IConsumer> consumer_;
@@ -246,7 +247,7 @@ class BrokerSource final : public IEventSource {
   std::size_t store_capacity_left_{SIZE_MAX};
   bool is_metadata_denied_{false};
   bool has_logged_start_{false};
-  Clock::time_point quiet_since_{};
+  Clock::time_point idle_since_{};
   Backoff backoff_;
   StopFlag stop_;
   SourceHealth health_;
@@ -254,11 +255,11 @@ class BrokerSource final : public IEventSource {
 
 }  // namespace
 
-SourceKind kind_of_broker(const Url& url) {
+SourceKind broker_source_kind(const Url& url) {
   const brokers::Broker& broker = brokers::broker_of(url);
   const auto reader = std::make_shared<const MessageReader>(broker, url);
-  SourceKind kind{.name = source_name(url), .shown = url.redacted(), .peer = "its broker"};
-  if (!reader->takes_any()) kind.advice = "; accept=any in the URL makes an event of any message";
+  SourceKind kind{.name = source_name(url), .shown = url.redacted(), .peer_description = "its broker"};
+  if (!reader->takes_any()) kind.unreadable_message_hint = "; accept=any in the URL makes an event of any message";
   kind.read = std::bind_front(&MessageReader::read, reader);
   kind.open = [&broker, url](MessageSink&, const SourceContext&, std::string name, std::string checkpoint) {
     return brokers::make_consumer(broker, url, std::move(name), std::move(checkpoint));
@@ -266,7 +267,7 @@ SourceKind kind_of_broker(const Url& url) {
   return kind;
 }
 
-Source source_of(SourceKind kind, BrokerSourceOptions options) {
+Source make_source(SourceKind kind, BrokerSourceOptions options) {
   if (options.inbox.empty() == static_cast<bool>(options.on_new))
     throw ConfigError("a source needs both `inbox` and `on_new`, or neither");
   return [kind = std::move(kind), options = std::move(options)](const SourceContext& context) {
@@ -279,8 +280,8 @@ Source source_of(SourceKind kind, BrokerSourceOptions options) {
 waybill::Source waybill::broker_source(BrokerSourceOptions options) {
   const Url url = Url::parse(options.url);
   const brokers::Settings settings = brokers::settings_of(brokers::broker_of(url), brokers::Role::consumer, url);
-  input::SourceKind kind = input::kind_of_broker(url);
+  input::SourceKind kind = input::broker_source_kind(url);
   kind.in_flight = settings.in_flight;
-  kind.longest_call = settings.connect_timeout + settings.timeout;
-  return input::source_of(std::move(kind), std::move(options));
+  kind.hang_threshold = settings.connect_timeout + settings.timeout;
+  return input::make_source(std::move(kind), std::move(options));
 }

@@ -14,46 +14,46 @@ namespace waybill::input {
 BufferedEvents::BufferedEvents(IEventRepository& store, const std::string& source)
     : store_(store), metadata_name_(notes::named(notes::kBuffered, source)) {
   std::istringstream left(notes::kBuffered.with_name(metadata_name_).read(store_));
-  for (Range range{}; left >> range.first >> range.last;) ranges_.push_back(range);
+  for (Range range{}; left >> range.first >> range.last;) own_id_ranges_.push_back(range);
 }
 
 void BufferedEvents::add(std::int64_t id) {
-  if (!ranges_.empty() && ranges_.back().last + 1 == id)
-    ranges_.back().last = id;
+  if (!own_id_ranges_.empty() && own_id_ranges_.back().last + 1 == id)
+    own_id_ranges_.back().last = id;
   else
-    ranges_.push_back({id, id});
+    own_id_ranges_.push_back({id, id});
 }
 
 BufferedEvents::StoreContents BufferedEvents::scan_store() {
   StoreContents contents;
-  auto range = ranges_.begin();
+  auto range = own_id_ranges_.begin();
   for (Page page{.limit = 500, .after_id = {}, .payloads = false};;) {
     const std::vector<Event> events = store_.query({}, page);
     if (events.empty()) break;
     page.after_id = events.back().id;
     for (const Event& event : events) {
-      while (range != ranges_.end() && range->last < event.id) ++range;
-      if (range != ranges_.end() && range->first <= event.id)
-        contents.own.push_back(event.id);
+      while (range != own_id_ranges_.end() && range->last < event.id) ++range;
+      if (range != own_id_ranges_.end() && range->first <= event.id)
+        contents.own_event_ids.push_back(event.id);
       else
-        contents.has_foreign = true;
+        contents.has_events_of_others = true;
     }
   }
-  ranges_.clear();
-  for (const std::int64_t id : contents.own) add(id);
-  counted_ranges_ = ranges_.size();
+  own_id_ranges_.clear();
+  for (const std::int64_t id : contents.own_event_ids) add(id);
+  range_count_at_last_scan_ = own_id_ranges_.size();
   return contents;
 }
 
-bool BufferedEvents::has_any() { return !ranges_.empty() && !scan_store().own.empty(); }
+bool BufferedEvents::has_own_events() { return !own_id_ranges_.empty() && !scan_store().own_event_ids.empty(); }
 
-bool BufferedEvents::has_foreign() { return scan_store().has_foreign; }
+bool BufferedEvents::has_events_of_others() { return scan_store().has_events_of_others; }
 
-bool BufferedEvents::drop() {
+bool BufferedEvents::discard_own_events() {
   constexpr std::string_view kReason = "it will be read from the log again";
-  if (const StoreContents contents = scan_store(); !contents.own.empty()) {
+  if (const StoreContents contents = scan_store(); !contents.own_event_ids.empty()) {
     EventFilter filter;
-    filter.ids = contents.own;
+    filter.ids = contents.own_event_ids;
     (void)store_.cancel(filter, kReason, SIZE_MAX);
     if constexpr (kWithSubscriptions)
       if (Subscriptions subscriptions(store_); subscriptions.any()) {
@@ -62,17 +62,18 @@ bool BufferedEvents::drop() {
       }
   }
   (void)store_.purge(store_.now() + std::chrono::years{100}, SIZE_MAX);
-  return !has_any();
+  return !has_own_events();
 }
 
-void BufferedEvents::hand_over() {
+void BufferedEvents::save_for_next_run() {
   std::string text;
-  for (const Range& range : ranges_) text += std::to_string(range.first) + ' ' + std::to_string(range.last) + ' ';
+  for (const Range& range : own_id_ranges_)
+    text += std::to_string(range.first) + ' ' + std::to_string(range.last) + ' ';
   notes::kBuffered.with_name(metadata_name_).write(store_, text);
 }
 
 void BufferedEvents::compact() {
-  if (ranges_.size() > 2 * counted_ranges_ + 4096) (void)scan_store();
+  if (own_id_ranges_.size() > 2 * range_count_at_last_scan_ + 4096) (void)scan_store();
 }
 
 }  // namespace waybill::input

@@ -14,23 +14,23 @@
 namespace waybill::input {
 namespace {
 
-constexpr std::size_t kPage = 250;
-constexpr std::size_t kMostImminent = 1000;
-constexpr Duration kImminent = std::chrono::seconds{2};
-/// hold() postpones an event by this time, which is longer than the pause between two tries to connect.
-constexpr Duration kHeldFor = std::chrono::seconds{45};
+constexpr std::size_t kPendingEventsPerPage = 250;
+constexpr std::size_t kMaxImminentEvents = 1000;
+constexpr Duration kImminentDueWindow = std::chrono::seconds{2};
+/// postpone_imminent() postpones an event by this time, which is longer than the pause between two tries to connect.
+constexpr Duration kPostponeDuration = std::chrono::seconds{45};
 
 /// Returns the words of a reference that name the row: its table and its key.
-std::string row_in(std::string_view reference) {
+std::string table_and_key_of_reference(std::string_view reference) {
   for (int word = 0; word < 3; ++word) detail::cut_word(reference);
   return std::string(reference);
 }
 
 /// Returns the due time of an event whose row is gone. The stored time is the latest known, unless it looks like one
-/// that hold() has set. The time that the row had when it was read is then used, if it is earlier.
-Timestamp due_without_row(const Event& event, Timestamp stored, Timestamp as_read) {
+/// that postpone_imminent() has set. The time that the row had when it was read is then used, if it is earlier.
+Timestamp due_time_of_deleted_row(const Event& event, Timestamp stored, Timestamp as_read) {
   const Duration ahead = stored - event.update_time;
-  const bool is_held = ahead > kHeldFor / 2 && ahead < kHeldFor + kImminent;
+  const bool is_held = ahead > kPostponeDuration / 2 && ahead < kPostponeDuration + kImminentDueWindow;
   return is_held ? std::min(stored, as_read) : stored;
 }
 
@@ -42,14 +42,14 @@ DelayedEvents::DelayedEvents(IEventRepository& store, const std::string& source)
 }
 
 void DelayedEvents::refresh() {
-  is_in_use_ = is_in_use_ || !read_source_place(store_, metadata_name_).checkpoint.empty();
+  has_seen_delayed_events_ = has_seen_delayed_events_ || !read_source_place(store_, metadata_name_).checkpoint.empty();
 }
 
 void DelayedEvents::note_if_any_delayed(std::span<const LogEvent> rows) {
   const auto is_delayed = [&](const LogEvent& row) { return row.reference.starts_with(reference_prefix_); };
-  if (is_in_use_ || std::none_of(rows.begin(), rows.end(), is_delayed)) return;
+  if (has_seen_delayed_events_ || std::none_of(rows.begin(), rows.end(), is_delayed)) return;
   write_source_place(store_, metadata_name_, {"yes"});
-  is_in_use_ = true;
+  has_seen_delayed_events_ = true;
 }
 
 bool DelayedEvents::start_poll_if_due() {
@@ -58,24 +58,25 @@ bool DelayedEvents::start_poll_if_due() {
   return true;
 }
 
-void DelayedEvents::follow(const LookUp& look_up) {
-  if (!is_in_use_ || (has_followed_ && !start_poll_if_due())) return;
+void DelayedEvents::sync_with_rows(const LookUpRowStates& look_up) {
+  if (!has_seen_delayed_events_ || (has_synced_since_postponing_ && !start_poll_if_due())) return;
   const Timestamp now = store_.now();
-  if (!has_followed_) for_all_due_before(now + 2 * kHeldFor, [&](const Events& some) { compare(some, look_up); });
-  has_followed_ = true;
-  Events imminent = delayed(store_.sample_backlog(kMostImminent), now + kImminent);
-  compare(imminent, look_up);
-  Events others = delayed(next_page(sweep_cursor_), Timestamp::max());
+  if (!has_synced_since_postponing_)
+    for_all_due_before(now + 2 * kPostponeDuration, [&](const Events& some) { apply_row_changes(some, look_up); });
+  has_synced_since_postponing_ = true;
+  Events imminent = only_delayed_before(store_.sample_backlog(kMaxImminentEvents), now + kImminentDueWindow);
+  apply_row_changes(imminent, look_up);
+  Events others = only_delayed_before(next_pending_page(sweep_cursor_), Timestamp::max());
   std::erase_if(others, [&](const Event& one) {
-    return *one.next_retry_time < now + kImminent && imminent.size() < kMostImminent;
+    return *one.next_retry_time < now + kImminentDueWindow && imminent.size() < kMaxImminentEvents;
   });
-  compare(others, look_up);
+  apply_row_changes(others, look_up);
 }
 
 // An event nearly always has the number that its row gives, and is found by that. But a number that is made of a key
-// may have got a suffix (RowNumbers), and then all pending events must be searched.
-void DelayedEvents::follow_deleted(std::span<const LogEvent> rows, const LookUp& look_up) {
-  if (!is_in_use_) return;
+// may have got a suffix (RowEventNumberAssigner), and then all pending events must be searched.
+void DelayedEvents::sync_deleted_rows(std::span<const LogEvent> rows, const LookUpRowStates& look_up) {
+  if (!has_seen_delayed_events_) return;
   Events found;
   std::set<std::string> searched;
   for (const LogEvent& row : rows) {
@@ -83,34 +84,39 @@ void DelayedEvents::follow_deleted(std::span<const LogEvent> rows, const LookUp&
     stored.event_no = row.event.event_no;
     detail::shorten_long_texts(stored);
     std::optional<Event> event = store_.find(stored.event_no);
-    const bool is_its_event = event && row_in(detail::row_header(*event)) == row_in(row.reference);
+    const bool is_its_event =
+        event && table_and_key_of_reference(detail::row_header(*event)) == table_and_key_of_reference(row.reference);
     if (!row.home.empty() && !(is_its_event && event->publish_status == Status::pending))
-      searched.insert(row_in(row.reference));
+      searched.insert(table_and_key_of_reference(row.reference));
     else if (is_its_event)
       found.push_back(*std::move(event));
   }
-  compare(delayed(std::move(found), Timestamp::max()), look_up);
+  apply_row_changes(only_delayed_before(std::move(found), Timestamp::max()), look_up);
   if (searched.empty()) return;
   for_all_due_before(Timestamp::max(), [&](Events some) {
-    std::erase_if(some, [&](const Event& one) { return !searched.contains(row_in(detail::row_header(one))); });
-    compare(some, look_up);
+    std::erase_if(some, [&](const Event& one) {
+      return !searched.contains(table_and_key_of_reference(detail::row_header(one)));
+    });
+    apply_row_changes(some, look_up);
   });
 }
 
-void DelayedEvents::hold() {
-  if (!is_in_use_ || (!std::exchange(has_followed_, false) && steady_time() - polled_at_ < kHeldFor / 4)) return;
+void DelayedEvents::postpone_imminent() {
+  if (!has_seen_delayed_events_ ||
+      (!std::exchange(has_synced_since_postponing_, false) && steady_time() - polled_at_ < kPostponeDuration / 4))
+    return;
   const Timestamp now = store_.now();
-  for_all_due_before(now + kHeldFor / 2, [&](const Events& some) {
+  for_all_due_before(now + kPostponeDuration / 2, [&](const Events& some) {
     std::vector<const Event*> events;
     for (const Event& event : some) events.push_back(&event);
-    change(events, now + kHeldFor);
+    reschedule_or_cancel(events, now + kPostponeDuration);
   });
   polled_at_ = steady_time();
 }
 
 // `waybill send` sets an event's due time to its update time. Such an event is left out, so that the row can't override
 // the operator.
-DelayedEvents::Events DelayedEvents::delayed(Events events, Timestamp until) const {
+DelayedEvents::Events DelayedEvents::only_delayed_before(Events events, Timestamp until) const {
   std::erase_if(events, [&](const Event& one) {
     return one.publish_status != Status::pending || one.version != 0 || !one.next_retry_time ||
            *one.next_retry_time >= until || *one.next_retry_time == one.update_time ||
@@ -119,21 +125,21 @@ DelayedEvents::Events DelayedEvents::delayed(Events events, Timestamp until) con
   return events;
 }
 
-DelayedEvents::Events DelayedEvents::next_page(std::optional<std::int64_t>& after) {
+DelayedEvents::Events DelayedEvents::next_pending_page(std::optional<std::int64_t>& after) {
   EventFilter pending;
   pending.statuses = {Status::pending};
-  Events events = store_.query(pending, {.limit = kPage, .after_id = after, .payloads = false});
-  after = events.size() < kPage ? std::nullopt : std::optional(events.back().id);
+  Events events = store_.query(pending, {.limit = kPendingEventsPerPage, .after_id = after, .payloads = false});
+  after = events.size() < kPendingEventsPerPage ? std::nullopt : std::optional(events.back().id);
   return events;
 }
 
 void DelayedEvents::for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work) {
   std::optional<std::int64_t> after;
-  do work(delayed(next_page(after), until));
+  do work(only_delayed_before(next_pending_page(after), until));
   while (after);
 }
 
-void DelayedEvents::compare(const Events& events, const LookUp& look_up) {
+void DelayedEvents::apply_row_changes(const Events& events, const LookUpRowStates& look_up) {
   if (events.empty()) return;
   std::vector<std::string> references;
   for (const Event& event : events) references.push_back(detail::row_header(event));
@@ -144,20 +150,21 @@ void DelayedEvents::compare(const Events& events, const LookUp& look_up) {
     if (!states[at]) continue;
     const Timestamp stored = *events[at].next_retry_time;
     const Timestamp wanted = states[at]->due.value_or(now);
-    const Timestamp due = std::max(states[at]->is_gone ? due_without_row(events[at], stored, wanted) : wanted, now);
+    const Timestamp due =
+        std::max(states[at]->is_gone ? due_time_of_deleted_row(events[at], stored, wanted) : wanted, now);
     if (!states[at]->is_wanted)
       changes[std::nullopt].push_back(&events[at]);
     else if (due != std::max(stored, now))
       changes[due].push_back(&events[at]);
   }
-  for (const auto& [due, some] : changes) change(some, due);
+  for (const auto& [due, some] : changes) reschedule_or_cancel(some, due);
 }
 
 /// Sets the events' due time, or cancels them if `due` is nullopt.
-void DelayedEvents::change(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
+void DelayedEvents::reschedule_or_cancel(const std::vector<const Event*>& events, std::optional<Timestamp> due) {
   const bool takes_ids = store_.consuming() != nullptr || store_.store_traits().is_in_memory;
   for (std::span rest(events); !rest.empty();) {
-    const auto part = rest.first(takes_ids ? std::min(kPage, rest.size()) : 1);
+    const auto part = rest.first(takes_ids ? std::min(kPendingEventsPerPage, rest.size()) : 1);
     EventFilter filter;
     filter.statuses = {Status::pending};
     filter.ids.emplace();

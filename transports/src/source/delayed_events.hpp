@@ -13,48 +13,49 @@ namespace waybill::input {
 /// Keeps a source's delayed events in step with their rows. Thread-confined. Throws the StorageError of the store.
 ///
 /// Comparing all delayed events each time would be too slow for a large backlog. So each poll compares those that are
-/// due within two seconds, and one page of the others. While the table can't be queried, hold() postpones the events
-/// that are about to be due, so that none goes out that may have been cancelled.
+/// due within two seconds, and one page of the others. While the table can't be queried, postpone_imminent() postpones
+/// the events that are about to be due, so that none goes out that may have been cancelled.
 ///
 /// It makes no queries until the source has had its first delayed event.
 class DelayedEvents {
  public:
   static constexpr Duration kPollInterval = std::chrono::milliseconds{400};
-  using LookUp = std::function<std::vector<std::optional<RowState>>(std::span<const std::string>)>;
+  using LookUpRowStates = std::function<std::vector<std::optional<RowState>>(std::span<const std::string>)>;
 
   DelayedEvents(IEventRepository& store, const std::string& source);
 
-  [[nodiscard]] bool is_in_use() const noexcept { return is_in_use_; }
+  [[nodiscard]] bool has_seen_delayed_events() const noexcept { return has_seen_delayed_events_; }
   /// Learns whether another relay has stored delayed events meanwhile.
   void refresh();
   /// Notes whether one of the rows is delayed. Call it before the rows are stored.
   void note_if_any_delayed(std::span<const LogEvent> rows);
   /// Compares the events that are due next, and a page of the others, with their rows. It does so once per
   /// kPollInterval.
-  void follow(const LookUp& look_up);
+  void sync_with_rows(const LookUpRowStates& look_up);
   /// Compares the events of LogBatch::deleted with their rows at once.
-  void follow_deleted(std::span<const LogEvent> rows, const LookUp& look_up);
-  /// Postpones the events that are due soon, while their rows can't be queried. The next follow() restores their due
-  /// times.
-  void hold();
+  void sync_deleted_rows(std::span<const LogEvent> rows, const LookUpRowStates& look_up);
+  /// Postpones the events that are due soon, while their rows can't be queried. The next sync_with_rows() restores
+  /// their due times.
+  void postpone_imminent();
 
  private:
   using Events = std::vector<Event>;
 
   [[nodiscard]] bool start_poll_if_due();
   /// Returns those of the events that are this source's delayed ones, have not been tried, and are due before `until`.
-  [[nodiscard]] Events delayed(Events events, Timestamp until) const;
+  [[nodiscard]] Events only_delayed_before(Events events, Timestamp until) const;
   /// Returns the next page of pending events after the id `after`, and advances `after`. At the end it resets it.
-  [[nodiscard]] Events next_page(std::optional<std::int64_t>& after);
+  [[nodiscard]] Events next_pending_page(std::optional<std::int64_t>& after);
   void for_all_due_before(Timestamp until, const std::function<void(const Events&)>& work);
-  void compare(const Events& events, const LookUp& look_up);
-  void change(const std::vector<const Event*>& events, std::optional<Timestamp> due);
+  void apply_row_changes(const Events& events, const LookUpRowStates& look_up);
+  void reschedule_or_cancel(const std::vector<const Event*>& events, std::optional<Timestamp> due);
 
   IEventRepository& store_;
   const std::string metadata_name_;
   const std::string reference_prefix_;  ///< How the references of this source's delayed events begin.
-  bool is_in_use_{false};
-  bool has_followed_{false};  ///< follow() was called since the last hold(), so no event is postponed or overlooked.
+  bool has_seen_delayed_events_{false};
+  bool has_synced_since_postponing_{false};  ///< sync_with_rows() was called since the last postpone_imminent(), so no
+                                             ///< event is postponed or overlooked.
   std::optional<std::int64_t> sweep_cursor_;
   Duration polled_at_{};
 };

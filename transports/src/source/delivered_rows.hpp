@@ -19,8 +19,8 @@ using EraseRows = std::function<void(std::span<const std::string>)>;
 /// Returns the earliest time at which an event's row may be deleted, as far as that is known `now`, or nullopt if the
 /// row must be kept. A later time than `now` only says when to check again. `awaits_subscription` says that a
 /// subscription has yet to get the event.
-[[nodiscard]] std::optional<Timestamp> row_due(const Event& event, bool awaits_subscription, Duration age,
-                                               Timestamp now);
+[[nodiscard]] std::optional<Timestamp> row_deletion_time(const Event& event, bool awaits_subscription, Duration age,
+                                                         Timestamp now);
 
 /// Finds the rows to delete for a store that keeps its finished events. Thread-confined. Throws the StorageError of the
 /// store, and whatever EraseRows throws; no row is forgotten in either case.
@@ -31,14 +31,14 @@ using EraseRows = std::function<void(std::span<const std::string>)>;
 /// keeps the id before the first range, from which a restart continues.
 class DeliveredRows {
  public:
-  static constexpr std::size_t kMostRanges = 2048;
+  static constexpr std::size_t kMaxWaitingRanges = 2048;
 
   DeliveredRows(IEventRepository& store, const std::string& source, Duration age);
 
   /// Deletes some of the rows that are due. Returns whether there may be more.
   bool erase_some_due_rows(const EraseRows& erase);
   /// Makes the next calls of erase_some_due_rows() check all waiting ranges, without the usual pauses.
-  void hurry();
+  void make_all_ranges_due();
   [[nodiscard]] std::size_t waiting_ranges() const noexcept { return waiting_ranges_.size(); }
 
  private:
@@ -46,23 +46,24 @@ class DeliveredRows {
   struct Range {
     std::int64_t first;
     std::int64_t last;
-    Timestamp seen;  ///< When the range was last scanned.
-    Timestamp due;   ///< When it is to be scanned again.
-    Duration pause;  ///< It grows with each scan, so that a backlog which does not move costs little.
+    Timestamp scanned_at;      ///< When the range was last scanned.
+    Timestamp due;             ///< When it is to be scanned again.
+    Duration rescan_interval;  ///< It grows with each scan, so that a backlog which does not move costs little.
   };
   using Ranges = std::vector<Range>;
 
-  [[nodiscard]] Ranges erase_due_rows_of(std::span<const Event> events, Duration pause, const EraseRows& erase);
+  [[nodiscard]] Ranges erase_due_rows_of(std::span<const Event> events, Duration rescan_interval,
+                                         const EraseRows& erase);
   [[nodiscard]] bool scan_new_events(const EraseRows& erase);
   [[nodiscard]] bool rescan_due_range(const EraseRows& erase);
-  void join_ranges();
+  void merge_excess_ranges();
 
   IEventRepository& store_;
   const std::string metadata_name_;
-  const std::string prefix_;
+  const std::string reference_prefix_;
   const Duration delete_after_;
   const Duration min_recheck_interval_;
-  bool has_begun_{false};
+  bool has_loaded_checkpoint_{false};
   std::optional<std::int64_t> highest_scanned_id_;  ///< The events up to this id have been scanned at least once.
   std::optional<std::int64_t> saved_checkpoint_;  ///< The store's metadata entry says that no row waits up to this id.
   Ranges waiting_ranges_;                         ///< The ranges are sorted by id.
@@ -73,10 +74,11 @@ class DeliveredRows {
 /// Finds the rows to delete for a store in memory. Thread-confined. Such a store purges each event as soon as it is
 /// delivered everywhere, so the event's reference would be gone when it is needed. This class therefore remembers each
 /// row as it is read, and deletes it when its event has left the store.
-class PurgedRows {
+class RowsOfPurgedEvents {
  public:
   /// `most_bytes` limits the memory for the references of rows whose deletion has failed. The excess is given up.
-  PurgedRows(IEventRepository& store, std::size_t most_bytes) : store_(store), most_bytes_(most_bytes) {}
+  RowsOfPurgedEvents(IEventRepository& store, std::size_t most_bytes)
+      : store_(store), max_retry_list_bytes_(most_bytes) {}
 
   /// Remembers the rows. Call it before they are stored.
   void add(std::span<const LogEvent> rows);
@@ -89,7 +91,9 @@ class PurgedRows {
 
   /// Returns whether rows are left after a temporary error. The position must then stay where it is, so that the next
   /// run reads them again.
-  [[nodiscard]] bool holds_position() const noexcept { return !due_.empty() && is_error_transient_; }
+  [[nodiscard]] bool blocks_position_advance() const noexcept {
+    return !deletion_batches_.empty() && is_error_transient_;
+  }
   /// Returns how many rows were given up since the last call, for lack of memory.
   [[nodiscard]] std::size_t take_abandoned_row_count() noexcept { return std::exchange(abandoned_rows_, 0); }
 
@@ -105,10 +109,11 @@ class PurgedRows {
   [[nodiscard]] References take_due_rows();
 
   IEventRepository& store_;
-  const std::size_t most_bytes_;
-  std::vector<Row> unstored_;
-  std::vector<Row> stored_;
-  std::deque<References> due_;  ///< Each list is deleted on its own, so that one that fails holds up no other.
+  const std::size_t max_retry_list_bytes_;
+  std::vector<Row> rows_being_stored_;
+  std::vector<Row> rows_with_stored_events_;
+  std::deque<References>
+      deletion_batches_;  ///< Each list is deleted on its own, so that one that fails holds up no other.
   std::size_t abandoned_rows_{0};
   bool is_error_transient_{true};
 };

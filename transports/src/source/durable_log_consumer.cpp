@@ -23,45 +23,45 @@ class DurableLogConsumer final : public LogConsumer {
   std::size_t wait_for_room(Duration /*wait*/) override { return SIZE_MAX; }
 
   // Another relay may have read on while this one was not connected.
-  void take_over(DelayedEvents& delayed) override {
+  void on_became_reader(DelayedEvents& delayed) override {
     std::string noted;
-    sink().retry([&] { noted = read_source_place(sink().plain_store(), metadata_name_).checkpoint; });
+    sink().retry([&] { noted = read_source_place(sink().undecorated_store(), metadata_name_).checkpoint; });
     sink().retry([&] { delayed.refresh(); });
     positions_.on_metadata_read(noted);
   }
 
   void save_if_due() override {
-    if (positions_.is_save_due(steady_time())) save_and_watch();
-    report_if_due();
+    if (positions_.is_save_due(steady_time())) save_and_track_delivery();
+    report_delivered_if_due();
   }
 
-  void save_last() override { save_and_watch(); }
+  void save_final_position() override { save_and_track_delivery(); }
 
-  std::string last_delivered() override {
-    positions_.forget_report();
-    report_if_due();
+  std::string final_delivered_position() override {
+    positions_.make_report_due();
+    report_delivered_if_due();
     return positions_.reported().position;
   }
 
   // The store's entry is written before the server is told. A slot that is ahead of the entry then proves a gap.
   void write_position(const std::string& position) override {
     if (positions_.position_in_metadata() != position) {
-      sink().retry([&] { write_source_place(sink().plain_store(), metadata_name_, {position}); });
+      sink().retry([&] { write_source_place(sink().undecorated_store(), metadata_name_, {position}); });
       positions_.on_metadata_written(position);
     }
     LogConsumer::write_position(position);
   }
 
   /// Saves the position, and watches for the delivery of the events before it.
-  void save_and_watch() {
-    const bool has_moved = positions_.has_moved();
+  void save_and_track_delivery() {
+    const bool has_unsaved_progress = positions_.has_unsaved_progress();
     // The store may hold undelivered events of an earlier run, so the first position is treated as if it followed rows.
     const bool has_rows = positions_.safe().rows != positions_.saved().rows || positions_.saved().position.empty();
     save();
-    if (has_moved) run_best_effort([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
+    if (has_unsaved_progress) run_best_effort([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
   }
 
-  void report_if_due() {
+  void report_delivered_if_due() {
     const Duration now = steady_time();
     if (!positions_.is_report_due(now)) return;
     const LogProgress before = positions_.reported();
@@ -70,7 +70,7 @@ class DurableLogConsumer final : public LogConsumer {
       (void)undelivered_.refresh();
       // An event's status does not show whether the subscriptions have got it, so with subscriptions nothing is
       // reported.
-      if (notes::kSubscriptions.read(sink().plain_store()).empty()) delivered = undelivered_.delivered();
+      if (notes::kSubscriptions.read(sink().undecorated_store()).empty()) delivered = undelivered_.delivered();
     });
     positions_.note_reported(delivered, now);
     if (delivered.position != before.position)
@@ -79,7 +79,8 @@ class DurableLogConsumer final : public LogConsumer {
 
   const std::string metadata_name_{log_place_name(sink().source())};
   DurablePositions positions_;
-  Undelivered undelivered_{sink().plain_store(), SIZE_MAX};  ///< It has an entry for each position that was saved.
+  UndeliveredBatches undelivered_{sink().undecorated_store(),
+                                  SIZE_MAX};  ///< It has an entry for each position that was saved.
 };
 
 }  // namespace

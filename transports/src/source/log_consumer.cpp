@@ -13,14 +13,14 @@
 namespace waybill::input {
 namespace {
 
-constexpr Duration kEraseEvery = std::chrono::seconds{1};
+constexpr Duration kRowDeletionInterval = std::chrono::seconds{1};
 /// A reader is closed if it has not been read from for this long, as while the store is full. It would keep PostgreSQL
 /// from shutting down, and might hold a snapshot open.
-constexpr Duration kLongestUnread = std::chrono::seconds{10};
+constexpr Duration kMaxReaderIdleTime = std::chrono::seconds{10};
 /// While the server gets no new commits, as a stopped replica, the source reconnects this often. The URL may lead to
 /// another server by then.
 constexpr Duration kReconnectAfterTrouble = std::chrono::seconds{5};
-constexpr std::size_t kMostBatchBytes = std::size_t{1} << 20U;
+constexpr std::size_t kMaxLogBatchBytes = std::size_t{1} << 20U;
 
 /// Sets a flag for its own lifetime.
 struct ScopedFlag {
@@ -41,14 +41,14 @@ LogFeed new_reader_identity(IEventRepository& store, std::string origin) {
 LogConsumer::LogConsumer(Dependencies setting, PositionKeeper keeper)
     : dependencies_(std::move(setting)),
       position_keeper_(keeper),
-      reader_identity_(new_reader_identity(sink().plain_store(), dependencies_.origin)) {
-  sink().retry([&] { delayed_.emplace(sink().plain_store(), sink().source()); });
+      reader_identity_(new_reader_identity(sink().undecorated_store(), dependencies_.origin)) {
+  sink().retry([&] { delayed_events_.emplace(sink().undecorated_store(), sink().source()); });
   if (const std::optional<Duration> age = settings().delete_after; age && !purges_events())
-    delivered_rows_.emplace(sink().plain_store(), sink().source(), *age);
+    delivered_rows_.emplace(sink().undecorated_store(), sink().source(), *age);
 }
 
 bool LogConsumer::purges_events() const {
-  return position_keeper_ == PositionKeeper::log && sink().plain_store().store_traits().is_in_memory;
+  return position_keeper_ == PositionKeeper::log && sink().undecorated_store().store_traits().is_in_memory;
 }
 
 std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
@@ -59,50 +59,53 @@ std::vector<brokers::Message> LogConsumer::receive(Duration wait) {
 
 std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
   const ScopedFlag receiving(is_receiving_);
-  if (delayed_->is_in_use()) wait = std::min(wait, DelayedEvents::kPollInterval / 4);
+  if (delayed_events_->has_seen_delayed_events()) wait = std::min(wait, DelayedEvents::kPollInterval / 4);
   const std::size_t room = wait_for_room(wait);
   // The source counts as behind until the next batch shows otherwise, since the log may have grown meanwhile.
   if (lag_) lag_ = {true, {}, lag_->bytes, lag_->held_bytes};
 
   close_stream_if_idle();
   if (!trouble_.empty() && has_caught_up_ && steady_time() - connected_at_ >= kReconnectAfterTrouble) reader_.reset();
-  if (!reader_ && (room > 0 || delayed_->is_in_use())) connect();
+  if (!reader_ && (room > 0 || delayed_events_->has_seen_delayed_events())) connect();
   if (needs_lease()) renew_lease();
   if (!maintain_buffer() || !reader_) return {};
 
   save_if_due();
-  follow_delayed_events();
-  if (delivered_rows_ && steady_time() - erased_at_ >= kEraseEvery) {
+  sync_delayed_events();
+  if (delivered_rows_ && steady_time() - rows_last_deleted_at_ >= kRowDeletionInterval) {
     if (erase_delivered_rows())
       wait /= 100;  // The next deletions must not wait for a quiet log.
     else
-      erased_at_ = steady_time();
+      rows_last_deleted_at_ = steady_time();
   }
 
   if (room == 0) return {};
   LogBatch batch;
-  with_log([&] { batch = reader_->read_events(wait, std::min({room, kMostBatchBytes, settings().buffer / 4})); });
-  read_at_ = steady_time();
+  call_log_translating_errors([&] {
+    batch = reader_->read_events(wait, std::min({room, kMaxLogBatchBytes, settings().buffer / 4}));
+  });
+  last_read_at_ = steady_time();
   if (!batch.events.empty() && purges_events()) renew_lease();
-  return take(std::move(batch));
+  return accept_batch(std::move(batch));
 }
 
-std::vector<LogEvent> LogConsumer::take(LogBatch batch) {
+std::vector<LogEvent> LogConsumer::accept_batch(LogBatch batch) {
   // If this fails, the reader is gone and the batch is read again.
   if (!batch.deleted.empty())
-    sink().retry([&] { delayed_->follow_deleted(batch.deleted, std::bind_front(&LogConsumer::look_up, this)); });
+    sink().retry(
+        [&] { delayed_events_->sync_deleted_rows(batch.deleted, std::bind_front(&LogConsumer::look_up, this)); });
   has_caught_up_ = batch.has_caught_up;
   trouble_ = std::move(batch.trouble);
-  obstacle_ = std::move(batch.obstacle);
+  warning_without_reconnect_ = std::move(batch.obstacle);
   lag_ = batch.lag;
   for (const std::string& warning : batch.warnings) context().log(LogLevel::warning, warning);
   for (std::string& reason : batch.losses) losses_.push_back({std::nullopt, std::move(reason)});
-  sink().retry([&] { delayed_->note_if_any_delayed(batch.events); });
-  note_rows(batch.events);
+  sink().retry([&] { delayed_events_->note_if_any_delayed(batch.events); });
+  before_storing_rows(batch.events);
   // The end of the backlog is saved at once. Otherwise relays that each run for less than the pause between two saves
   // would all repeat the same backlog.
   const bool ends_backlog =
-      has_caught_up_ && std::exchange(reads_backlog_, false) && position_keeper_ == PositionKeeper::log;
+      has_caught_up_ && std::exchange(is_catching_up_, false) && position_keeper_ == PositionKeeper::log;
   positions().note_returned(std::move(batch.position), batch.events.size(), batch.is_milestone || ends_backlog);
   if (batch.events.empty()) acknowledge();
   return std::move(batch.events);
@@ -116,20 +119,20 @@ void LogConsumer::keep_alive() {
   (void)maintain_buffer();
   close_stream_if_idle();
   if (needs_lease()) {
-    const bool has_failed = failure_.has_value();
+    const bool has_failed = last_log_error_.has_value();
     try {
       renew_lease();
     } catch (const TransportError&) {
       if (!has_failed) throw;  // Otherwise it would be logged once a second.
     }
   }
-  if (!delayed_->is_in_use()) return;
-  if (!reader_ && !failure_) connect();
-  follow_delayed_events();
+  if (!delayed_events_->has_seen_delayed_events()) return;
+  if (!reader_ && !last_log_error_) connect();
+  sync_delayed_events();
 }
 
 std::string LogConsumer::trouble() const {
-  const std::string& worst = trouble_.empty() ? obstacle_ : trouble_;
+  const std::string& worst = trouble_.empty() ? warning_without_reconnect_ : trouble_;
   if (context().drain || worst.empty()) return {};  // A drain tells of it in finish(), and does not fail for it.
   return sink().source() + ": " + worst;
 }
@@ -137,16 +140,17 @@ std::string LogConsumer::trouble() const {
 void LogConsumer::finish() {
   const ScopedFlag receiving(is_receiving_);
   if (context().drain && !trouble_.empty()) context().log(LogLevel::warning, trouble_);
-  if (context().drain && !obstacle_.empty()) context().log(LogLevel::warning, obstacle_);
-  if (steady_time() - read_at_ >= kLongestUnread) reader_.reset();
-  save_last();
+  if (context().drain && !warning_without_reconnect_.empty())
+    context().log(LogLevel::warning, warning_without_reconnect_);
+  if (steady_time() - last_read_at_ >= kMaxReaderIdleTime) reader_.reset();
+  save_final_position();
   const LogProgress& safe = positions().safe();
   if (reader_ && !safe.position.empty()) {
-    if (delivered_rows_) delivered_rows_->hurry();
+    if (delivered_rows_) delivered_rows_->make_all_ranges_due();
     while (delivered_rows_ && erase_delivered_rows() && context().drain) continue;
-    const std::string delivered = last_delivered();
+    const std::string delivered = final_delivered_position();
     std::string last;
-    with_log([&] { last = reader_->sign_off(safe.position, delivered); });
+    call_log_translating_errors([&] { last = reader_->sign_off(safe.position, delivered); });
     if (last != safe.position) write_position(last);
   }
   reader_.reset();
@@ -155,20 +159,20 @@ void LogConsumer::finish() {
 
 void LogConsumer::with_reader(const std::function<void(ILogReader&)>& call) {
   if (!reader_) connect();
-  with_log([&] { call(*reader_); });
+  call_log_translating_errors([&] { call(*reader_); });
 }
 
-void LogConsumer::with_log(const std::function<void()>& call) try {
+void LogConsumer::call_log_translating_errors(const std::function<void()>& call) try {
   call();
-  failure_.reset();
+  last_log_error_.reset();
 } catch (const std::runtime_error& error) {
   const auto* of_storage = dynamic_cast<const StorageError*>(&error);
-  failure_ = of_storage != nullptr ? of_storage->code() : ErrorCode::invalid;
+  last_log_error_ = of_storage != nullptr ? of_storage->code() : ErrorCode::invalid;
   reader_.reset();
   idle_reader_.reset();
   has_caught_up_ = false;
   if (const auto* in_use = dynamic_cast<const LogInUse*>(&error)) handle_other_reader(in_use->recorded());
-  if (failure_ == ErrorCode::denied) throw SourceDenied(sink().source() + ": " + error.what());
+  if (last_log_error_ == ErrorCode::denied) throw SourceDenied(sink().source() + ": " + error.what());
   throw TransportError(sink().source() + ": " + error.what());
 }
 
@@ -181,12 +185,12 @@ void LogConsumer::run_best_effort(const std::function<void()>& call) try { call(
 void LogConsumer::connect() {
   const Duration asked = steady_time();
   std::unique_ptr<ILogReader> reader = std::move(idle_reader_);
-  if (!reader) with_log([&] { reader = dependencies_.log->connect(position_keeper_); });
-  read_at_ = connected_at_ = steady_time();
-  take_over(*delayed_);
+  if (!reader) call_log_translating_errors([&] { reader = dependencies_.log->connect(position_keeper_); });
+  last_read_at_ = connected_at_ = steady_time();
+  on_became_reader(*delayed_events_);
   reader->introduce(reader_identity_);
   try {
-    with_log([&] { reader->start(positions().returned().position); });
+    call_log_translating_errors([&] { reader->start(positions().returned().position); });
   } catch (const TransportError&) {
     // The record may name this relay by now, so the next start would not notice that it had been replaced.
     if (reader->was_replaced()) handle_other_reader({});
@@ -195,7 +199,7 @@ void LogConsumer::connect() {
   if (reader->was_replaced()) handle_other_reader({});
   lease_.note_confirmed(asked, steady_time());
   reader_ = std::move(reader);
-  reads_backlog_ = true;
+  is_catching_up_ = true;
 }
 
 /// Notes that another reader has or had the log. Throws if that is this relay's own earlier connection, or a relay that
@@ -204,9 +208,9 @@ void LogConsumer::handle_other_reader(const LogFeed& other_reader) {
   if (other_reader.reader == reader_identity_.reader)
     throw TransportError(sink().source() + ": the log is still locked, probably by this relay's earlier connection");
   lease_.note_other_reader();
-  note_replaced();
+  on_replaced_as_reader();
   if (other_reader.reader.empty() || other_reader.store.empty() || other_reader.store == reader_identity_.store) return;
-  failure_ = ErrorCode::schema;
+  last_log_error_ = ErrorCode::schema;
   throw TransportError(sink().source() + ": the log" + detail::feeds_another_store(other_reader));
 }
 
@@ -214,20 +218,20 @@ void LogConsumer::renew_lease() {
   if (!is_connected()) connect();
   const Duration asked = steady_time();
   if (!lease_.is_renewal_due(asked)) return;
-  with_log([&] { (reader_ ? reader_ : idle_reader_)->renew(); });
+  call_log_translating_errors([&] { (reader_ ? reader_ : idle_reader_)->renew(); });
   lease_.note_confirmed(asked, steady_time());
 }
 
 // With undelivered events in memory, the lock is kept on an idle connection. Otherwise another relay may take over.
 void LogConsumer::close_stream_if_idle() {
-  if (!reader_ || steady_time() - read_at_ < kLongestUnread) return;
-  if (needs_lease()) with_log([&] { idle_reader_ = reader_->reopen(); });
+  if (!reader_ || steady_time() - last_read_at_ < kMaxReaderIdleTime) return;
+  if (needs_lease()) call_log_translating_errors([&] { idle_reader_ = reader_->reopen(); });
   if (idle_reader_) idle_reader_->introduce(reader_identity_);
   reader_.reset();
 }
 
 void LogConsumer::save() {
-  if (positions().has_moved()) write_position(positions().safe().position);
+  if (positions().has_unsaved_progress()) write_position(positions().safe().position);
   positions().note_saved(steady_time());
 }
 
@@ -237,17 +241,17 @@ void LogConsumer::write_position(const std::string& position) {
 
 std::vector<std::optional<RowState>> LogConsumer::look_up(std::span<const std::string> references) {
   std::vector<std::optional<RowState>> states;
-  with_log([&] { states = reader_->look_up(references); });
+  call_log_translating_errors([&] { states = reader_->look_up(references); });
   return states;
 }
 
-void LogConsumer::follow_delayed_events() {
+void LogConsumer::sync_delayed_events() {
   // A relay that stands by leaves the events of a shared store to the one that reads.
   run_best_effort([&] {
     if (reader_ && trouble_.empty())
-      delayed_->follow(std::bind_front(&LogConsumer::look_up, this));
-    else if (failure_ != ErrorCode::busy || position_keeper_ == PositionKeeper::log)
-      delayed_->hold();
+      delayed_events_->sync_with_rows(std::bind_front(&LogConsumer::look_up, this));
+    else if (last_log_error_ != ErrorCode::busy || position_keeper_ == PositionKeeper::log)
+      delayed_events_->postpone_imminent();
   });
 }
 

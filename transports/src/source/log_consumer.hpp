@@ -75,36 +75,36 @@ class LogConsumer : public brokers::IConsumer {
   /// Returns whether the store has events that only the log's reader may deliver.
   [[nodiscard]] virtual bool needs_lease() const { return false; }
   /// It is called when another relay reads the log, or has done so meanwhile. That may be in the midst of any work.
-  virtual void note_replaced() {}
+  virtual void on_replaced_as_reader() {}
   /// Discards the buffered events that this relay may no longer deliver. Returns whether more may be read now.
   virtual bool maintain_buffer() { return true; }
   /// Returns how many bytes of events the store may get now.
   [[nodiscard]] virtual std::size_t wait_for_room(Duration wait) = 0;
   /// It is called when this relay has become the log's reader, before it starts to read.
-  virtual void take_over(DelayedEvents& /*delayed*/) {}
+  virtual void on_became_reader(DelayedEvents& /*delayed*/) {}
   virtual void save_if_due() = 0;
   /// It is called before the rows are stored.
-  virtual void note_rows(std::span<const LogEvent> /*rows*/) {}
-  virtual void save_last() = 0;
+  virtual void before_storing_rows(std::span<const LogEvent> /*rows*/) {}
+  virtual void save_final_position() = 0;
   /// Returns the position before which all events are finished, at the end of a run.
-  [[nodiscard]] virtual std::string last_delivered() = 0;
+  [[nodiscard]] virtual std::string final_delivered_position() = 0;
 
-  void with_log(const std::function<void()>& call);
+  void call_log_translating_errors(const std::function<void()>& call);
   void connect();
   void handle_other_reader(const LogFeed& other_reader);
   void renew_lease();
   void close_stream_if_idle();
-  [[nodiscard]] std::vector<LogEvent> take(LogBatch batch);
+  [[nodiscard]] std::vector<LogEvent> accept_batch(LogBatch batch);
   [[nodiscard]] std::vector<std::optional<RowState>> look_up(std::span<const std::string> references);
-  void follow_delayed_events();
+  void sync_delayed_events();
   [[nodiscard]] bool erase_delivered_rows();
 
   const Dependencies dependencies_;
   const PositionKeeper position_keeper_;
   const LogFeed reader_identity_;
-  std::optional<DelayedEvents> delayed_;
+  std::optional<DelayedEvents> delayed_events_;
   std::optional<DeliveredRows> delivered_rows_;  ///< It is set with delete_after, unless purges_events().
-  Duration erased_at_{};
+  Duration rows_last_deleted_at_{};
   std::string last_warning_;
   /// Guards against reentry: a wait for the store calls keep_alive() in the midst of other work.
   bool is_receiving_{false};
@@ -115,22 +115,22 @@ class LogConsumer : public brokers::IConsumer {
   std::unique_ptr<ILogReader> idle_reader_;
   ReaderLease lease_;
   Duration connected_at_{};
-  Duration read_at_{};
-  std::optional<ErrorCode> failure_;  ///< The error code of the last call of the log, if that call failed.
+  Duration last_read_at_{};
+  std::optional<ErrorCode> last_log_error_;  ///< The error code of the last call of the log, if that call failed.
 
   // What the batches have reported.
   std::vector<brokers::Loss> losses_;
   std::string trouble_;
-  std::string obstacle_;  ///< It is shown like trouble_, but does not cause a reconnect.
+  std::string warning_without_reconnect_;  ///< It is shown like trouble_, but does not cause a reconnect.
   std::optional<LogLag> lag_;
   bool has_caught_up_{false};
-  bool reads_backlog_{false};  ///< This connection has not caught up yet.
+  bool is_catching_up_{false};  ///< This connection has not caught up yet.
 };
 
 /// Makes the consumer for a store that keeps its events and the position through a crash.
 [[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Dependencies setting);
 /// Makes the consumer for any other store, such as one in memory.
-[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting);
+[[nodiscard]] std::unique_ptr<LogConsumer> make_buffer_only_consumer(LogConsumer::Dependencies setting);
 
 /// Returns the identity of a new reader for this store, which has this `origin`.
 [[nodiscard]] LogFeed new_reader_identity(IEventRepository& store, std::string origin);

@@ -9,36 +9,36 @@
 namespace waybill::input {
 namespace {
 
-bool is_within(const LogProgress& earlier, const LogProgress& later) {
-  return earlier.rows <= later.rows && earlier.milestones <= later.milestones;
+bool is_at_or_before(const LogProgress& earlier, const LogProgress& later) {
+  return earlier.rows <= later.rows && earlier.forced_saves <= later.forced_saves;
 }
 
 }  // namespace
 
-void LogPositions::check() const {
+void LogPositions::assert_positions_in_order() const {
   [[maybe_unused]] const bool is_in_order =
-      is_within(saved_, safe()) && is_within(safe(), stored_) && is_within(stored_, returned_);
+      is_at_or_before(saved_, safe()) && is_at_or_before(safe(), stored_) && is_at_or_before(stored_, returned_);
   assert(is_in_order);
 }
 
 void LogPositions::note_returned(std::string position, std::size_t rows, bool is_milestone) {
-  returned_ = {std::move(position), returned_.rows + rows, returned_.milestones + (is_milestone ? 1 : 0)};
+  returned_ = {std::move(position), returned_.rows + rows, returned_.forced_saves + (is_milestone ? 1 : 0)};
 }
 
 void LogPositions::note_stored() {
   stored_ = returned_;
-  check();
+  assert_positions_in_order();
 }
 
 void LogPositions::note_saved(Duration now) {
-  if (has_moved()) saved_at_ = now;
+  if (has_unsaved_progress()) saved_at_ = now;
   saved_ = safe();
-  check();
+  assert_positions_in_order();
 }
 
 bool LogPositions::is_save_due(Duration now) const {
-  if (safe().milestones != saved_.milestones) return true;
-  return now - saved_at_ >= (safe().rows != saved_.rows ? kSaveAfterRows : kSaveWithoutRows);
+  if (safe().forced_saves != saved_.forced_saves) return true;
+  return now - saved_at_ >= (safe().rows != saved_.rows ? kSaveIntervalWithRows : kSaveIntervalWithoutRows);
 }
 
 void DurablePositions::on_metadata_read(const std::string& position) {
@@ -50,28 +50,29 @@ void DurablePositions::on_metadata_read(const std::string& position) {
 bool DurablePositions::is_report_due(Duration now) const {
   if (saved().position.empty()) return false;
   if (!reported_) return true;
-  if (is_within(saved(), *reported_)) return false;
-  return now - reported_at_ >= (reported_->milestones != saved().milestones ? kSaveAfterRows : kSaveWithoutRows);
+  if (is_at_or_before(saved(), *reported_)) return false;
+  return now - reported_at_ >=
+         (reported_->forced_saves != saved().forced_saves ? kSaveIntervalWithRows : kSaveIntervalWithoutRows);
 }
 
 void DurablePositions::note_reported(LogProgress delivered, Duration now) {
-  assert(is_within(delivered, saved()));
+  assert(is_at_or_before(delivered, saved()));
   reported_ = std::move(delivered);
   reported_at_ = now;
 }
 
-void StraightPositions::note_delivered(const LogProgress& delivered) {
-  assert(is_within(delivered_, delivered) && is_within(delivered, stored()));
+void BufferOnlyPositions::note_delivered(const LogProgress& delivered) {
+  assert(is_at_or_before(delivered_, delivered) && is_at_or_before(delivered, stored()));
   delivered_ = delivered;
-  check();
+  assert_positions_in_order();
 }
 
-void StraightPositions::note_deleted() {
+void BufferOnlyPositions::note_deleted() {
   // These rows have already waited one pause for their deletion. A second pause before the save would double the number
   // of events that a crash repeats.
-  if (deleted_.rows != delivered_.rows) hurry_save();
+  if (deleted_.rows != delivered_.rows) make_save_due();
   deleted_ = delivered_;
-  check();
+  assert_positions_in_order();
 }
 
 }  // namespace waybill::input

@@ -20,13 +20,13 @@ namespace waybill::input {
 struct LogProgress {
   std::string position{};
   std::uint64_t rows{0};
-  std::uint64_t milestones{0};
+  std::uint64_t forced_saves{0};
 };
 
 /// Each save costs a commit, so the position is not saved after every batch. It is saved even more seldom while only
 /// other tables' changes move it.
-inline constexpr Duration kSaveAfterRows = std::chrono::seconds{1};
-inline constexpr Duration kSaveWithoutRows = std::chrono::seconds{10};
+inline constexpr Duration kSaveIntervalWithRows = std::chrono::seconds{1};
+inline constexpr Duration kSaveIntervalWithoutRows = std::chrono::seconds{10};
 
 /// The positions that both modes have. The subclasses differ in what counts as safe. Thread-compatible.
 class LogPositions {
@@ -45,14 +45,14 @@ class LogPositions {
   /// Call it when safe() has been saved, or needed no saving.
   void note_saved(Duration now);
 
-  [[nodiscard]] bool has_moved() const { return safe().position != saved_.position; }
+  [[nodiscard]] bool has_unsaved_progress() const { return safe().position != saved_.position; }
   [[nodiscard]] bool is_save_due(Duration now) const;
 
  protected:
   /// Aborts if the invariant is broken, in builds without NDEBUG.
-  void check() const;
+  void assert_positions_in_order() const;
   void jump_to(const std::string& position) { returned_.position = stored_.position = position; }
-  void hurry_save() noexcept { saved_at_ -= kSaveAfterRows; }
+  void make_save_due() noexcept { saved_at_ -= kSaveIntervalWithRows; }
 
  private:
   LogProgress returned_;
@@ -79,7 +79,7 @@ class DurablePositions final : public LogPositions {
   [[nodiscard]] bool is_report_due(Duration now) const;
   void note_reported(LogProgress delivered, Duration now);
   /// Makes a report due at once.
-  void forget_report() noexcept { reported_.reset(); }
+  void make_report_due() noexcept { reported_.reset(); }
 
  private:
   std::string position_in_metadata_;
@@ -89,16 +89,18 @@ class DurablePositions final : public LogPositions {
 
 /// The positions for a store that is only a buffer, where an event is safe once it is delivered. With delete_after its
 /// row must also be deleted, because no later run would find the row again: `safe <= delivered <= stored`.
-class StraightPositions final : public LogPositions {
+class BufferOnlyPositions final : public LogPositions {
  public:
-  explicit StraightPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
+  explicit BufferOnlyPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
   [[nodiscard]] const LogProgress& safe() const noexcept override { return deletes_rows_ ? deleted_ : delivered_; }
 
   void note_delivered(const LogProgress& delivered);
   /// Call it when no row of a delivered event waits for its deletion.
   void note_deleted();
   /// Returns whether a milestone, which must be saved at once, waits only for deletions.
-  [[nodiscard]] bool has_waiting_milestone() const noexcept { return delivered_.milestones != safe().milestones; }
+  [[nodiscard]] bool forced_save_awaits_deletion() const noexcept {
+    return delivered_.forced_saves != safe().forced_saves;
+  }
 
  private:
   bool deletes_rows_;

@@ -26,7 +26,7 @@ brokers::Message message_of_row(LogEvent row) {
   return {.headers = std::move(texts.fields), .body = std::move(texts.payload), .position = std::move(texts.place)};
 }
 
-void put_into_aggregate(NewEvent& dead, const brokers::Message& message) {
+void assign_aggregate_of_row(NewEvent& dead, const brokers::Message& message) {
   const NewEvent row = to_log_event({message.headers}).event;
   if (find_violation(new_event(dead.event_no, {row.aggregate_type, row.aggregate_id}, dead.event_type, "0"), {}))
     return;

@@ -18,14 +18,14 @@ struct PreparedRow {
 [[nodiscard]] brokers::Message message_of_row(LogEvent row);
 /// Puts the dead event for such a message into the row's own aggregate, if that is valid. The aggregate's later events
 /// then wait behind it.
-void put_into_aggregate(NewEvent& dead, const brokers::Message& message);
+void assign_aggregate_of_row(NewEvent& dead, const brokers::Message& message);
 /// Returns how the failure reason ends for a row of this source that is dead only because it was too large. The
 /// reason is stored, and other releases read it, so these words must never change.
-[[nodiscard]] inline std::string oversized_mark(const std::string& source) {
+[[nodiscard]] inline std::string oversized_reason_suffix(const std::string& source) {
   return "; `waybill retry` sends it all the same (" + source + ")";
 }
-[[nodiscard]] inline bool is_dead_for_size(const Event& event, const std::string& source) {
-  return event.fail_reason && event.fail_reason->ends_with(oversized_mark(source));
+[[nodiscard]] inline bool is_dead_because_oversized(const Event& event, const std::string& source) {
+  return event.fail_reason && event.fail_reason->ends_with(oversized_reason_suffix(source));
 }
 /// Converts a message from message_of_row() back to an event. It implements SourceKind::read.
 [[nodiscard]] MessageContent read_row(const brokers::Message& message, std::string_view spare_number,

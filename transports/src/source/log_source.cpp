@@ -14,24 +14,24 @@ namespace waybill {
 namespace input {
 namespace {
 
-SourceKind kind_of_log(std::shared_ptr<const IChangeLog> log) {
+SourceKind log_source_kind(std::shared_ptr<const IChangeLog> log) {
   const IChangeLog::Settings& settings = log->settings();
   SourceKind kind{.name = settings.name,
                   .shown = settings.shown,
-                  .peer = "its database",
+                  .peer_description = "its database",
                   .in_flight = settings.in_flight,
-                  .longest_call = 2 * settings.timeout,
-                  .awaits_delivery = true,
-                  .knows_end = true,
+                  .hang_threshold = 2 * settings.timeout,
+                  .position_waits_for_delivery = true,
+                  .is_ready_only_at_end = true,
                   .read = read_row};
   kind.open = [log = std::move(log)](MessageSink& sink, const SourceContext& context, std::string origin,
                                      auto&& /*checkpoint*/) {
-    const auto make = sink.is_durable() ? make_durable_consumer : make_straight_consumer;
+    const auto make = sink.is_durable() ? make_durable_consumer : make_buffer_only_consumer;
     return make({log, sink, context, std::move(origin)});
   };
   // Events that became due while no source ran may have been cancelled meanwhile, so they wait until their rows are
   // checked.
-  kind.prepare = [](MessageSink& sink) { DelayedEvents(sink.plain_store(), sink.source()).hold(); };
+  kind.prepare = [](MessageSink& sink) { DelayedEvents(sink.undecorated_store(), sink.source()).postpone_imminent(); };
   kind.receive_rows = [](brokers::IConsumer& consumer, Duration wait) {
     return static_cast<LogConsumer&>(consumer).receive_rows(wait);
   };
@@ -74,7 +74,7 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
   const std::string origin = detail::hex_digits(detail::fnv1a(log->settings().shown));
   const bool keeps_rows_a_while = log->settings().delete_after > Duration{0};
   const FixedFields fixed = log->settings().fixed_fields;
-  Source open = input::source_of(input::kind_of_log(std::move(log)), std::move(options));
+  Source open = input::make_source(input::log_source_kind(std::move(log)), std::move(options));
   const auto open_in_store = [origin, keeps_rows_a_while, open = std::move(open)](const SourceContext& context) {
     const std::unique_ptr<IEventRepository> store = context.store.connect();
     if (store->consuming() == nullptr && keeps_rows_a_while)
@@ -99,7 +99,7 @@ void seek_log(const IChangeLog& log, const SourceContext& context, const std::st
 
 RereadResult reread_rows(std::shared_ptr<const IChangeLog> log, const BrokerSourceOptions& options,
                          const SourceContext& context, const std::function<bool()>& goes_on) {
-  return input::reread(input::kind_of_log(std::move(log)), options, context, goes_on);
+  return input::reread(input::log_source_kind(std::move(log)), options, context, goes_on);
 }
 
 }  // namespace waybill

@@ -25,20 +25,21 @@ void check_item(Item& item, const Limits& limits) {
   }
 }
 
-void take_item(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content,
-               TransitPart transit_part = TransitPart::none) {
+void add_item_to_content(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content,
+                         PathDependentFields path_dependent_fields = PathDependentFields::none) {
   if (item.is_cloudevent) {
-    if (brokers::add_address(item.event, message)) transit_part = TransitPart::address;
+    if (brokers::add_address(item.event, message)) path_dependent_fields = PathDependentFields::address;
     mark_received(item.event, {});
   }
   if (item.refusal.empty()) check_item(item, limits);
   if (item.refusal.empty())
-    content.events.push_back({*std::move(item.checked), transit_part});
+    content.events.push_back({*std::move(item.checked), path_dependent_fields});
   else if (content.refusal.empty())
     content.refusal = std::move(item.refusal);
 }
 
-void take_body(const brokers::Message& message, Format format, const Limits& limits, MessageContent& content) {
+void add_body_events_to_content(const brokers::Message& message, Format format, const Limits& limits,
+                                MessageContent& content) {
   std::string_view body = message.body;
   std::optional<std::string> unpacked;
   if (body.starts_with(kGzipMark)) {  // The reader would unpack it without a bound.
@@ -48,7 +49,7 @@ void take_body(const brokers::Message& message, Format format, const Limits& lim
   }
   MemorySource source{body};
   EventReader reader{source, {.format = format, .max_record = 4 * body.size() + 1, .keeps_proof = true}};
-  while (auto item = reader.next()) take_item(std::move(*item), message, limits, content);
+  while (auto item = reader.next()) add_item_to_content(std::move(*item), message, limits, content);
   if (content.events.empty() && content.refusal.empty()) content.refusal = "the message is empty";
 }
 
@@ -61,7 +62,8 @@ MessageContent MessageReader::read(const brokers::Message& message, std::string_
   // A faulty CloudEvent is a message like any other, and keeps its attributes among the headers or in the payload.
   content = {};
   try {
-    take_item({.event = mapping_.event_of(message, spare_number)}, message, limits, content, TransitPart::headers);
+    add_item_to_content({.event = mapping_.event_of(message, spare_number)}, message, limits, content,
+                        PathDependentFields::headers);
   } catch (const InvalidEvent& error) {
     content.refusal = error.what();
   }
@@ -72,11 +74,11 @@ MessageContent MessageReader::read_events(const brokers::Message& message, const
   try {
     MessageContent content;
     if (auto event = brokers::binary_event(binding_, message))
-      take_item({.event = std::move(*event), .is_cloudevent = true}, message, limits, content);
+      add_item_to_content({.event = std::move(*event), .is_cloudevent = true}, message, limits, content);
     else if (!takes_any())
-      take_body(message, Format::any, limits, content);
+      add_body_events_to_content(message, Format::any, limits, content);
     else if (message.body.starts_with(kGzipMark) || message.body.find(R"("specversion")") != std::string::npos)
-      take_body(message, Format::cloudevents, limits, content);
+      add_body_events_to_content(message, Format::cloudevents, limits, content);
     return content;
   } catch (const InvalidEvent& error) {
     return {{}, error.what()};

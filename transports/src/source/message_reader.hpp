@@ -13,7 +13,7 @@ namespace waybill::input {
 
 /// Names the part of an event that depends on how its message was sent, and so may differ when the same event arrives
 /// again. A difference in that part alone is no conflict with the stored event.
-enum class TransitPart {
+enum class PathDependentFields {
   none,
   address,  ///< The topic, routing key or aggregate id, which brokers::add_address() has filled in.
   headers,  ///< The headers of a plain message, which may name its sender's run or attempt.
@@ -21,7 +21,7 @@ enum class TransitPart {
 
 struct MessageEvent {
   waybill::detail::CheckedEvent event;
-  TransitPart transit_part{TransitPart::none};
+  PathDependentFields path_dependent_fields{PathDependentFields::none};
 };
 
 struct MessageContent {

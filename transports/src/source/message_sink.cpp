@@ -34,11 +34,11 @@ MessageSink::MessageSink(const SourceKind& kind, const BrokerSourceOptions& opti
       wait_for_store_(std::move(wait_for_store)),
       log_(context.log),
       store_(context.store.connect()),
-      plain_store_(*store_),
+      undecorated_store_(*store_),
       durable_store_(store_->consuming()),
       limits_(store_->store_traits().limits),
       run_id_(detail::random_hex(24)) {
-  if (!is_durable() && (!kind.awaits_delivery || !options.inbox.empty()))
+  if (!is_durable() && (!kind.position_waits_for_delivery || !options.inbox.empty()))
     throw ConfigError("a source needs a store that lasts, such as sqlite:FILE");
   store_ = receiving(std::move(store_));
   if (context.wrap_store) store_ = context.wrap_store(std::move(store_));
@@ -65,37 +65,37 @@ void MessageSink::store_batch() {
 std::string MessageSink::reread_dead_message(const brokers::Message& message, const std::string& number) {
   begin({});
   read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
-  if (kind_.receive_rows != nullptr) row_origins_.assign(events().size(), {RowNumbers::kUnknownHome});
+  if (kind_.receive_rows != nullptr) row_origins_.assign(events().size(), {RowEventNumberAssigner::kUnknownTableEpoch});
   write_events({});
   return refusals_.front();
 }
 
 void MessageSink::begin(std::function<brokers::Message(std::size_t)> message_at) {
   message_at_ = std::move(message_at);
-  earlier_messages_ += refusals_.size();
+  messages_in_earlier_batches_ += refusals_.size();
   refusals_.clear();
   batch_.clear();
   message_index_of_event_.clear();
-  transit_parts_.clear();
+  path_dependent_fields_.clear();
   row_origins_.clear();
   stored_messages_ = 0;
 }
 
 std::string MessageSink::fallback_event_number(std::size_t message) const {
-  return run_id_ + '-' + std::to_string(earlier_messages_ + message + 1);
+  return run_id_ + '-' + std::to_string(messages_in_earlier_batches_ + message + 1);
 }
 
 void MessageSink::read(const brokers::Message& message, const std::string& fallback_event_number) {
   MessageContent content = kind_.read(message, fallback_event_number, limits_);
-  for (MessageEvent& one : content.events) add_event(std::move(one.event), one.transit_part);
+  for (MessageEvent& one : content.events) add_event(std::move(one.event), one.path_dependent_fields);
   refusals_.push_back(std::move(content.refusal));
 }
 
 /// The event belongs to the current message, whose entry the caller adds to refusals_ afterwards.
-void MessageSink::add_event(detail::CheckedEvent&& event, TransitPart transit_part) {
+void MessageSink::add_event(detail::CheckedEvent&& event, PathDependentFields path_dependent_fields) {
   batch_.add(std::move(event));
   message_index_of_event_.push_back(refusals_.size());
-  transit_parts_.push_back(transit_part);
+  path_dependent_fields_.push_back(path_dependent_fields);
 }
 
 void MessageSink::write_events(std::function<void(std::size_t)> on_progress) {
@@ -109,14 +109,14 @@ void MessageSink::write_events(std::function<void(std::size_t)> on_progress) {
 void MessageSink::append(std::size_t first, std::size_t count) {
   std::vector<AppendResult> results;
   try {
-    results = may_renumber() ? append_rows(first, count) : store_->append(events().subspan(first, count));
+    results = may_change_event_numbers() ? append_rows(first, count) : store_->append(events().subspan(first, count));
   } catch (const StorageError& error) {
     if (count > 1 || error.code() != ErrorCode::invalid) throw;
     refusals_[message_index_of_event_[first]] = error.what();
   }
   for (const AppendResult& result : results) {
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
-    if (result.status == AppendStatus::conflict && !differs_only_in_transit(first))
+    if (result.status == AppendStatus::conflict && !differs_only_by_path(first))
       refusals_[message_index_of_event_[first]] =
           result.difference + " differs from the event that is stored as " + shown_number(events()[first].event_no);
     else
@@ -125,14 +125,14 @@ void MessageSink::append(std::size_t first, std::size_t count) {
   }
 }
 
-/// Returns whether a conflicting event equals the stored one except for its TransitPart, as when it first came by
-/// another topic. It is then a repetition.
-bool MessageSink::differs_only_in_transit(std::size_t at) {
+/// Returns whether a conflicting event equals the stored one except for its PathDependentFields, as when it first came
+/// by another topic. It is then a repetition.
+bool MessageSink::differs_only_by_path(std::size_t at) {
   const std::optional<Event> stored =
-      transit_parts_[at] != TransitPart::none ? store_->find(events()[at].event_no) : std::nullopt;
+      path_dependent_fields_[at] != PathDependentFields::none ? store_->find(events()[at].event_no) : std::nullopt;
   if (!stored || stored->event_source != events()[at].event_source) return false;
   NewEvent event = events()[at];
-  if (transit_parts_[at] == TransitPart::headers) {
+  if (path_dependent_fields_[at] == PathDependentFields::headers) {
     event.event_headers = stored->event_headers;
   } else {
     event.topic = stored->topic;
@@ -151,7 +151,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
     const NewEvent& event = events()[at];
     std::string number = inbox_key(event);
     retry([&] {
-      if (!row_origins_.empty() && !row_numbers().is_first_home(row_origins_[at].home))
+      if (!row_origins_.empty() && !row_numbers().is_first_table_epoch(row_origins_[at].home))
         number = fitted(number + row_origins_[at].home);
     });
     bool seen = false;
@@ -172,9 +172,9 @@ void MessageSink::pass_unseen_to_inbox_callback() {
 std::vector<NewEvent> MessageSink::dead_events_for(const brokers::Message& message, std::size_t at) const {
   const std::string identity =
       message.position.empty() ? fallback_event_number(at) : message.topic + ' ' + message.position;
-  std::vector<NewEvent> parts = unreadable_events(message, source(), identity, limits_);
+  std::vector<NewEvent> parts = dead_events_holding_message(message, source(), identity, limits_);
   // A row that the store itself has refused is kept only after the later ones, so it can't hold them back.
-  if (kind_.receive_rows != nullptr && events().empty()) put_into_aggregate(parts.front(), message);
+  if (kind_.receive_rows != nullptr && events().empty()) assign_aggregate_of_row(parts.front(), message);
   return parts;
 }
 
@@ -196,7 +196,7 @@ void MessageSink::store_refused_as_dead(std::size_t end) {
   stored_messages_ = message_of.front();
   if (dead.empty()) return;
   const std::string fate = is_durable() ? " kept as dead; " + dead[0].event_no : " gave no event";
-  log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + kind_.advice);
+  log_(LogLevel::warning, counted(refused, "message") + fate + ": " + reasons[0] + kind_.unreadable_message_hint);
   const auto write = [&](std::size_t first, std::size_t count) {
     if (is_durable())
       durable_store_->append_dead(std::span(dead).subspan(first, count), std::span(reasons).subspan(first, count));

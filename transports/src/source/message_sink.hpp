@@ -38,16 +38,18 @@ class MessageSink {
   /// as dead.
   [[nodiscard]] bool is_durable() const noexcept { return durable_store_ != nullptr; }
   /// Returns the store's connection without its decorators.
-  [[nodiscard]] IEventRepository& plain_store() const noexcept { return plain_store_; }
+  [[nodiscard]] IEventRepository& undecorated_store() const noexcept { return undecorated_store_; }
   /// Returns about how many more events of that size can be taken.
   [[nodiscard]] std::size_t room(std::size_t payload_bytes) const;
 
-  /// Stores each message as events, or as a dead event. After an exception, kept() tells how many are stored.
+  /// Stores each message as events, or as a dead event. After an exception, stored_message_count() tells how many are
+  /// stored.
   void take(std::span<const brokers::Message> messages);
-  /// Stores the rows of a log in the same way, and moves their events out. kept() does not apply to rows.
+  /// Stores the rows of a log in the same way, and moves their events out. stored_message_count() does not apply to
+  /// rows.
   void take(std::span<LogEvent> rows);
   /// Returns how many of the last take()'s messages, from the first on, are stored.
-  [[nodiscard]] std::size_t kept() const noexcept { return stored_messages_; }
+  [[nodiscard]] std::size_t stored_message_count() const noexcept { return stored_messages_; }
   /// Reads a message that is kept as dead under `number`. Returns why it still gives no event, or "".
   [[nodiscard]] std::string reread_dead_message(const brokers::Message& message, const std::string& number);
 
@@ -74,11 +76,11 @@ class MessageSink {
   /// Returns a number that is unique to this message of the batch, for use if the message has no position of its own.
   [[nodiscard]] std::string fallback_event_number(std::size_t message) const;
   void read(const brokers::Message& message, const std::string& fallback_event_number);
-  void add_event(detail::CheckedEvent&& event, TransitPart transit_part);
+  void add_event(detail::CheckedEvent&& event, PathDependentFields path_dependent_fields);
   void store_batch();
   void write_events(std::function<void(std::size_t)> on_progress);
   void append(std::size_t first, std::size_t count);
-  [[nodiscard]] bool differs_only_in_transit(std::size_t at);
+  [[nodiscard]] bool differs_only_by_path(std::size_t at);
   void pass_unseen_to_inbox_callback();
   [[nodiscard]] std::vector<NewEvent> dead_events_for(const brokers::Message& message, std::size_t at) const;
   void store_refused_as_dead(std::size_t end);
@@ -90,8 +92,8 @@ class MessageSink {
   void store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std::span<PreparedRow> prepared);
   [[nodiscard]] bool store_oversized_as_dead(const LogEvent& row, const std::string& refusal);
   void store_blocking_placeholders(std::span<const NewEvent> dead);
-  [[nodiscard]] bool may_renumber() const;
-  [[nodiscard]] RowNumbers& row_numbers();
+  [[nodiscard]] bool may_change_event_numbers() const;
+  [[nodiscard]] RowEventNumberAssigner& row_numbers();
   [[nodiscard]] std::vector<AppendResult> append_rows(std::size_t first, std::size_t count);
 
   const SourceKind& kind_;
@@ -99,22 +101,24 @@ class MessageSink {
   const WaitForStore wait_for_store_;
   const LogSink log_;
   std::unique_ptr<IEventRepository> store_;
-  IEventRepository& plain_store_;
-  IConsumingStore* const durable_store_;  ///< It comes from plain_store_, and is null unless that store is durable.
+  IEventRepository& undecorated_store_;
+  IConsumingStore* const
+      durable_store_;  ///< It comes from undecorated_store_, and is null unless that store is durable.
   const Limits limits_;
   SourceStatus counts_;
   std::function<void(std::int64_t)> on_inserted_;
   std::string run_id_;  ///< A random name of this run. With a count, it numbers the messages that have no position.
-  std::uint64_t earlier_messages_{0};
+  std::uint64_t messages_in_earlier_batches_{0};
   std::size_t refused_bytes_{0};
-  std::optional<RowNumbers> row_numbers_;
+  std::optional<RowEventNumberAssigner> row_numbers_;
   std::vector<PreparedRow> prepared_rows_;  ///< It is a member only so that each take() uses the same memory.
   // These describe the current batch.
   std::function<brokers::Message(std::size_t)> message_at_;  ///< Returns a message that is to be kept as dead.
   std::vector<std::string> refusals_;  ///< For each message, why it gives no event, or an empty text.
   detail::CheckedBatch batch_;
   std::vector<std::size_t> message_index_of_event_;  ///< For each event, the index of its message.
-  std::vector<TransitPart> transit_parts_;           ///< For each event, the part that may differ from an earlier copy.
+  std::vector<PathDependentFields>
+      path_dependent_fields_;           ///< For each event, the part that may differ from an earlier copy.
   std::vector<RowOrigin> row_origins_;  ///< For each event, where its row was read. It is empty if no row has a home.
   std::size_t stored_messages_{0};
 };

@@ -15,28 +15,30 @@ namespace waybill::input {
 /// That right to deliver. The caller passes in all times. is_valid() is thread-safe; the rest is for one thread.
 class ReaderLease {
  public:
-  static constexpr Duration kLength = std::chrono::seconds{3};
-  static constexpr Duration kRenewEvery = std::chrono::milliseconds{900};
+  static constexpr Duration kLeaseDuration = std::chrono::seconds{3};
+  static constexpr Duration kLeaseRenewalInterval = std::chrono::milliseconds{900};
 
   /// Notes that the server has confirmed this relay as the reader, at some time between `asked` and `answered`. The
   /// lease counts from the earlier time, and the wait for a predecessor's lease from the later one.
   void note_confirmed(Duration asked, Duration answered) noexcept {
-    until_ = asked + kLength;
-    if (std::exchange(has_predecessor_, false)) reads_from_ = answered + kLength;
+    expires_at_ = asked + kLeaseDuration;
+    if (std::exchange(has_predecessor_, false)) may_read_from_ = answered + kLeaseDuration;
   }
   void note_other_reader() noexcept {
-    until_ = Duration::min();
+    expires_at_ = Duration::min();
     has_predecessor_ = true;
   }
 
-  [[nodiscard]] bool is_valid(Duration now) const noexcept { return now < until_.load(); }
-  [[nodiscard]] bool is_renewal_due(Duration now) const noexcept { return !is_valid(now + kLength - kRenewEvery); }
+  [[nodiscard]] bool is_valid(Duration now) const noexcept { return now < expires_at_.load(); }
+  [[nodiscard]] bool is_renewal_due(Duration now) const noexcept {
+    return !is_valid(now + kLeaseDuration - kLeaseRenewalInterval);
+  }
   /// Returns false while the lease of the previous reader may still be valid.
-  [[nodiscard]] bool may_read(Duration now) const noexcept { return now >= reads_from_; }
+  [[nodiscard]] bool may_read(Duration now) const noexcept { return now >= may_read_from_; }
 
  private:
-  std::atomic<Duration> until_{Duration::min()};
-  Duration reads_from_{Duration::min()};
+  std::atomic<Duration> expires_at_{Duration::min()};
+  Duration may_read_from_{Duration::min()};
   bool has_predecessor_{false};
 };
 

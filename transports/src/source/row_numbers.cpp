@@ -17,7 +17,7 @@
 namespace waybill::input {
 namespace {
 
-constexpr Note<std::string> kFirstHomeNote{"waybill.first_home"};
+constexpr Note<std::string> kFirstTableEpochEntry{"waybill.first_home"};
 
 std::mutex& mutex_of_store(IEventRepository& store) {
   static auto& mutexes = *new std::array<std::mutex, 61>;
@@ -25,19 +25,21 @@ std::mutex& mutex_of_store(IEventRepository& store) {
 }
 
 /// The event that has a number, in the store or earlier in the batch.
-struct NumberHolder {
+struct EventNumberOwner {
   const EventContent* event;
   std::string home;
 };
 
-std::string_view table_of_home(std::string_view home) { return home.substr(0, home.find('.')); }
+std::string_view table_of_epoch(std::string_view home) { return home.substr(0, home.find('.')); }
 
 // For a row that was read from the table, only the table part of the home is compared. The row may have been written
 // before the table was replaced, and then copied, as by a migration.
-bool is_same_row(const NumberHolder& holder, const NewEvent& event, const RowOrigin& origin) {
+bool is_same_row(const EventNumberOwner& holder, const NewEvent& event, const RowOrigin& origin) {
   if (!content_difference(*holder.event, event).empty()) return false;
-  if (holder.home == RowNumbers::kUnknownHome || origin.home == RowNumbers::kUnknownHome) return true;
-  return origin.is_logged ? holder.home == origin.home : table_of_home(holder.home) == table_of_home(origin.home);
+  if (holder.home == RowEventNumberAssigner::kUnknownTableEpoch ||
+      origin.home == RowEventNumberAssigner::kUnknownTableEpoch)
+    return true;
+  return origin.is_from_log ? holder.home == origin.home : table_of_epoch(holder.home) == table_of_epoch(origin.home);
 }
 
 /// Returns the two numbers that an event may get if its own is taken. The second is for a row with the same content as
@@ -51,11 +53,11 @@ std::array<std::string, 2> fallback_numbers(const NewEvent& event, const std::st
       event.aggregate_type + '\0' + event.aggregate_id + '\0' + event.event_type + '\0' + event.event_payload;
   std::erase(content, ' ');  // JSON has other blanks in the log than in the table.
   const std::uint64_t hash = detail::fnv1a(content);
-  return {prefix + detail::hex_digits(detail::fnv1a(table_of_home(home), hash)),
+  return {prefix + detail::hex_digits(detail::fnv1a(table_of_epoch(home), hash)),
           prefix + detail::hex_digits(detail::fnv1a(home + event.event_headers.value_or(""), hash))};
 }
 
-std::vector<Event> find_numbers(IEventRepository& store, std::span<const std::string> numbers) {
+std::vector<Event> find_events_by_number(IEventRepository& store, std::span<const std::string> numbers) {
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return shared->find_all(numbers);
   std::vector<Event> found;
   for (const std::string& number : numbers)
@@ -65,51 +67,52 @@ std::vector<Event> find_numbers(IEventRepository& store, std::span<const std::st
 
 }  // namespace
 
-RowNumbers::RowNumbers(IEventRepository& store) : store_(store), mutex_(mutex_of_store(store)) {}
+RowEventNumberAssigner::RowEventNumberAssigner(IEventRepository& store)
+    : store_(store), mutex_(mutex_of_store(store)) {}
 
-bool RowNumbers::is_first_home(const std::string& home) {
-  if (home.empty() || home == kUnknownHome) return true;
-  if (first_home_.empty()) {
-    if (kFirstHomeNote.read(store_).empty()) {
+bool RowEventNumberAssigner::is_first_table_epoch(const std::string& home) {
+  if (home.empty() || home == kUnknownTableEpoch) return true;
+  if (first_table_epoch_.empty()) {
+    if (kFirstTableEpochEntry.read(store_).empty()) {
       const auto newest = store_.query({}, {.limit = 1, .newest_first = true, .after_id = {}, .payloads = false});
-      kFirstHomeNote.add(store_, home + ' ' + std::to_string(newest.empty() ? 0 : newest[0].id));
+      kFirstTableEpochEntry.add(store_, home + ' ' + std::to_string(newest.empty() ? 0 : newest[0].id));
     }
-    const std::string noted = kFirstHomeNote.read(store_);
+    const std::string noted = kFirstTableEpochEntry.read(store_);
     std::string_view words = noted;
-    first_home_ = detail::cut_word(words);
-    last_id_without_home_ = detail::parse_number<std::int64_t>(words).value_or(INT64_MAX);
+    first_table_epoch_ = detail::cut_word(words);
+    last_id_without_epoch_ = detail::parse_number<std::int64_t>(words).value_or(INT64_MAX);
   }
-  return home == first_home_;
+  return home == first_table_epoch_;
 }
 
-std::string RowNumbers::home_of(const Event& stored) const {
+std::string RowEventNumberAssigner::table_epoch_of(const Event& stored) const {
   const std::string header = detail::row_header(stored);
   constexpr std::string_view kMark = LogRow::kHome;
   const std::size_t mark = header.find(kMark);
   if (mark == std::string::npos)
-    return header.empty() && stored.id > last_id_without_home_ ? first_home_ : kUnknownHome;
+    return header.empty() && stored.id > last_id_without_epoch_ ? first_table_epoch_ : kUnknownTableEpoch;
   std::string_view rest = std::string_view(header).substr(mark + kMark.size());
   return std::string(detail::cut_word(rest));
 }
 
 // The numbers are looked up first, because an event that got another one only after a conflict would be stored behind
 // the later ones of its aggregate.
-std::vector<bool> RowNumbers::assign(detail::CheckedBatch& batch, std::size_t first,
-                                     std::span<const RowOrigin> origins) {
+std::vector<bool> RowEventNumberAssigner::assign(detail::CheckedBatch& batch, std::size_t first,
+                                                 std::span<const RowOrigin> origins) {
   const auto events = batch.events().subspan(first, origins.size());
   std::vector<std::string> numbers;
   for (std::size_t at = 0; at < events.size(); ++at) {
     numbers.push_back(events[at].event_no);
-    if (!is_first_home(origins[at].home) && detail::row_header(events[at]).empty())
+    if (!is_first_table_epoch(origins[at].home) && detail::row_header(events[at]).empty())
       batch.relabel(first + at,
                     [&](NewEvent& event) { detail::set_row_header(event, LogRow::kHome + origins[at].home); });
   }
   std::deque<Event> stored;
-  std::unordered_map<std::string, NumberHolder> holders(events.size());
+  std::unordered_map<std::string, EventNumberOwner> holders(events.size());
   const auto look_up = [&](std::span<const std::string> some) {
-    for (Event& found : find_numbers(store_, some)) {
+    for (Event& found : find_events_by_number(store_, some)) {
       const Event& event = stored.emplace_back(std::move(found));
-      holders.try_emplace(event.event_no, NumberHolder{&event, home_of(event)});
+      holders.try_emplace(event.event_no, EventNumberOwner{&event, table_epoch_of(event)});
     }
   };
   look_up(numbers);
@@ -118,7 +121,7 @@ std::vector<bool> RowNumbers::assign(detail::CheckedBatch& batch, std::size_t fi
   for (std::size_t at = 0; at < events.size(); ++at) {
     const NewEvent& event = events[at];
     const auto take_number = [&] {
-      const auto [holder, is_new] = holders.try_emplace(event.event_no, NumberHolder{&event, origins[at].home});
+      const auto [holder, is_new] = holders.try_emplace(event.event_no, EventNumberOwner{&event, origins[at].home});
       is_free[at] = is_new;
       return is_new || is_same_row(holder->second, event, origins[at]);
     };

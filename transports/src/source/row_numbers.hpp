@@ -19,17 +19,17 @@ namespace waybill::input {
 
 /// Where an event's row was read.
 struct RowOrigin {
-  std::string home{};     ///< As LogEvent::home. If it is empty, the number alone names the event.
-  bool is_logged{false};  ///< The row was read from the log, and not from the table.
+  std::string home{};       ///< As LogEvent::home. If it is empty, the number alone names the event.
+  bool is_from_log{false};  ///< The row was read from the log, and not from the table.
 };
 
 /// Assigns those numbers for one store. Thread-confined. Throws the StorageError of the store.
-class RowNumbers {
+class RowEventNumberAssigner {
  public:
   /// The home of a row that is told from others by its content only.
-  static constexpr const char* kUnknownHome = "?";
+  static constexpr const char* kUnknownTableEpoch = "?";
 
-  explicit RowNumbers(IEventRepository& store);
+  explicit RowEventNumberAssigner(IEventRepository& store);
 
   /// Hold this from assign() until the events are stored, so that no other source of the process takes their numbers.
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(mutex_); }
@@ -38,15 +38,15 @@ class RowNumbers {
   std::vector<bool> assign(detail::CheckedBatch& batch, std::size_t first, std::span<const RowOrigin> origins);
   /// Returns whether this is the first home that the store has had, which a metadata entry records. Events of that home
   /// need no header to name it, so a source with a single table adds none.
-  [[nodiscard]] bool is_first_home(const std::string& home);
+  [[nodiscard]] bool is_first_table_epoch(const std::string& home);
 
  private:
-  [[nodiscard]] std::string home_of(const Event& stored) const;
+  [[nodiscard]] std::string table_epoch_of(const Event& stored) const;
 
   IEventRepository& store_;
   std::mutex& mutex_;
-  std::string first_home_;
-  std::int64_t last_id_without_home_{
+  std::string first_table_epoch_;
+  std::int64_t last_id_without_epoch_{
       INT64_MAX};  ///< The events up to this id were stored before any home was recorded.
 };
 

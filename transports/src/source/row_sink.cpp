@@ -12,12 +12,12 @@ namespace waybill::input {
 namespace {
 
 /// A server may refuse a larger statement, so a row beyond this size is kept in parts.
-constexpr std::size_t kLargestOnServer = std::size_t{4} << 20U;
-constexpr std::size_t kLargestInFile = std::size_t{256} << 20U;
-constexpr Duration kNeverDue = std::chrono::years{100};
+constexpr std::size_t kMaxDeadPayloadBytesOnServer = std::size_t{4} << 20U;
+constexpr std::size_t kMaxDeadPayloadBytesInFile = std::size_t{256} << 20U;
+constexpr Duration kNeverDueDelay = std::chrono::years{100};
 
-/// `gone` is a delayed row that was found deleted after its due time; see LogRow::kGone.
-enum class RowKind { event, gone, oversized, unreadable };
+/// `deleted_when_due` is a delayed row that was found deleted after its due time; see LogRow::kGone.
+enum class RowKind { event, deleted_when_due, oversized, unreadable };
 
 RowOrigin origin_of_row(const LogEvent& row) { return {row.home, !row.place.starts_with(LogRow::kExisting)}; }
 
@@ -28,7 +28,7 @@ void MessageSink::take(std::span<LogEvent> rows) {
   prepared_rows_.reserve(rows.size());
   for (LogEvent& row : rows) prepared_rows_.push_back(prepare_event(row, limits_));
   const auto row_kind_of = [&](std::size_t at) {
-    if (prepared_rows_[at].event) return rows[at].flaw.empty() ? RowKind::event : RowKind::gone;
+    if (prepared_rows_[at].event) return rows[at].flaw.empty() ? RowKind::event : RowKind::deleted_when_due;
     return rows[at].event.event_payload.size() > limits_.max_payload_bytes ? RowKind::oversized : RowKind::unreadable;
   };
   for (std::size_t first = 0, end = 1; first < rows.size(); first = end++) {
@@ -37,7 +37,7 @@ void MessageSink::take(std::span<LogEvent> rows) {
     while (end < rows.size() && row_kind != RowKind::oversized && row_kind_of(end) == row_kind) ++end;
     const std::span<LogEvent> alike = rows.subspan(first, end - first);
     begin_rows(alike);
-    if (row_kind == RowKind::gone) {
+    if (row_kind == RowKind::deleted_when_due) {
       store_deleted_rows_as_cancelled(alike, std::span(prepared_rows_).subspan(first, alike.size()));
       continue;
     }
@@ -61,7 +61,7 @@ void MessageSink::begin_rows(std::span<LogEvent> rows) {
 }
 
 void MessageSink::add_row(PreparedRow& row) {
-  add_event(*std::move(row.event), TransitPart::none);
+  add_event(*std::move(row.event), PathDependentFields::none);
   refusals_.emplace_back();
 }
 
@@ -74,21 +74,21 @@ void MessageSink::store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std:
   for (std::size_t at = 0; at < rows.size(); ++at) {
     begin_rows(rows.subspan(at, 1));
     add_row(prepared[at]);
-    batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDue; });
+    batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDueDelay; });
     store_batch();
     if (!refusals_.front().empty()) continue;
     EventFilter filter;
     filter.statuses = {Status::pending};
     filter.event_no = events().front().event_no;
-    retry([&] { (void)plain_store_.cancel(filter, LogRow::kGone, 1); });
+    retry([&] { (void)undecorated_store_.cancel(filter, LogRow::kGone, 1); });
   }
 }
 
 /// Stores the row's own event as dead, so that it can be sent from its place. Returns false if that can't be done.
 bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string& refusal) {
-  const StoreTraits traits = plain_store_.store_traits();
+  const StoreTraits traits = undecorated_store_.store_traits();
   Limits wider = limits_;
-  wider.max_payload_bytes = traits.file.empty() ? kLargestOnServer : kLargestInFile;
+  wider.max_payload_bytes = traits.file.empty() ? kMaxDeadPayloadBytesOnServer : kMaxDeadPayloadBytesInFile;
   if (!is_durable() || traits.has_existing_table || !options_.inbox.empty() || !row.flaw.empty()) return false;
   detail::CheckedBatch alone;
   try {
@@ -99,13 +99,13 @@ bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string
   const detail::CheckedBatch::Proof proof(alone);
   const NewEvent& event = alone.events().front();
   const RowOrigin origin = origin_of_row(row);
-  const std::string reason = refusal + oversized_mark(source());
+  const std::string reason = refusal + oversized_reason_suffix(source());
   std::optional<Event> stored;
   retry([&] {
     const auto lock = row_numbers().lock();
     row_numbers().assign(alone, 0, {&origin, 1});
     durable_store_->append_dead(alone.events(), {&reason, 1});
-    stored = plain_store_.find(event.event_no);
+    stored = undecorated_store_.find(event.event_no);
   });
   if (!stored || !content_difference(*stored, event).empty()) return false;
   if (is_dead(*stored)) log_(LogLevel::warning, "1 message kept as dead; " + reason);
@@ -116,22 +116,24 @@ bool MessageSink::store_oversized_as_dead(const LogEvent& row, const std::string
 // A store in memory takes no dead events, and the log still has their rows. A placeholder that is never due is stored
 // for each, so that the later events of its aggregate wait.
 void MessageSink::store_blocking_placeholders(std::span<const NewEvent> dead) {
-  if (!plain_store_.store_traits().is_in_memory) return;
+  if (!undecorated_store_.store_traits().is_in_memory) return;
   for (NewEvent event : dead) {
-    if (event.aggregate_type == kMessageAggregate) continue;
+    if (event.aggregate_type == kDeadMessageAggregateType) continue;
     event.event_payload = "0";
-    event.next_retry_time = SystemClock{}.now() + kNeverDue;
-    const AppendResult result = plain_store_.append({&event, 1}).front();
+    event.next_retry_time = SystemClock{}.now() + kNeverDueDelay;
+    const AppendResult result = undecorated_store_.append({&event, 1}).front();
     if (on_inserted_ && result.status == AppendStatus::inserted) on_inserted_(result.id);
   }
 }
 
 // An existing table may have no room for a suffix or a header.
-bool MessageSink::may_renumber() const {
-  return !row_origins_.empty() && !plain_store_.store_traits().has_existing_table;
+bool MessageSink::may_change_event_numbers() const {
+  return !row_origins_.empty() && !undecorated_store_.store_traits().has_existing_table;
 }
 
-RowNumbers& MessageSink::row_numbers() { return row_numbers_ ? *row_numbers_ : row_numbers_.emplace(plain_store_); }
+RowEventNumberAssigner& MessageSink::row_numbers() {
+  return row_numbers_ ? *row_numbers_ : row_numbers_.emplace(undecorated_store_);
+}
 
 std::vector<AppendResult> MessageSink::append_rows(std::size_t first, std::size_t count) {
   const auto part = events().subspan(first, count);

@@ -14,42 +14,42 @@ namespace waybill::input {
 namespace {
 
 /// An idle source hears from its broker once a second, so a shorter time since it last caught up means nothing.
-constexpr Duration kLeastLag = std::chrono::seconds{2};
+constexpr Duration kMinReportedLag = std::chrono::seconds{2};
 /// A message that was already waiting at a nearby broker arrives sooner than this.
-constexpr Duration kRoundTrip = std::chrono::milliseconds{10};
+constexpr Duration kNearbyBrokerRoundTrip = std::chrono::milliseconds{10};
 constexpr const char* kNotConnected = "it has not connected yet";
 
 }  // namespace
 
 SourceHealth::SourceHealth(std::string name, std::size_t in_flight, Duration longest_call)
-    : in_flight_(in_flight),
-      longest_call_(longest_call + kLeastLag),
+    : max_batch_messages_(in_flight),
+      hang_threshold_(longest_call + kMinReportedLag),
       status_{.name = std::move(name), .trouble = kNotConnected, .has_connected = false} {}
 
-void SourceHealth::wait_for(const char* what) {
+void SourceHealth::note_call_started(const char* what) {
   const std::lock_guard lock(mutex_);
   awaited_peer_ = what;
-  call_begun_ = Clock::now();
+  call_started_at_ = Clock::now();
 }
 
 void SourceHealth::received(std::span<const brokers::Message> messages) {
   std::size_t bytes = 0;
   for (const brokers::Message& message : messages) bytes += message.body.size();
-  note_batch(bytes >= brokers::kMostReceived ? in_flight_ : messages.size());
+  note_batch(bytes >= brokers::kMostReceived ? max_batch_messages_ : messages.size());
 }
 
 void SourceHealth::note_batch(std::size_t size) {
   recent_batch_sizes_ = {size, recent_batch_sizes_[0], recent_batch_sizes_[1]};
-  had_to_wait_for_batch_ = Clock::now() - call_begun_ >= kRoundTrip;
+  had_to_wait_for_batch_ = Clock::now() - call_started_at_ >= kNearbyBrokerRoundTrip;
 }
 
 // A broker that does not tell the lag still sends `in_flight` messages ahead while it has that many. They may arrive
 // in several batches, so the last few are added up. With an `in_flight` so small that single messages fill it, only
 // having to wait for one shows that there are no more.
-bool SourceHealth::keeps_up(std::optional<std::uint64_t> lag) const {
+bool SourceHealth::is_keeping_up(std::optional<std::uint64_t> lag) const {
   if (lag) return *lag <= recent_batch_sizes_[0];
   const std::size_t recent = std::accumulate(recent_batch_sizes_.begin(), recent_batch_sizes_.end(), std::size_t{0});
-  return recent_batch_sizes_[0] == 0 || recent < in_flight_ ||
+  return recent_batch_sizes_[0] == 0 || recent < max_batch_messages_ ||
          (recent <= recent_batch_sizes_.size() && had_to_wait_for_batch_);
 }
 
@@ -62,12 +62,12 @@ bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_
   if (trouble.empty() || stands_by(trouble) || recent_batch_sizes_[0] > 0) status_.has_connected = true;
   if (measured) std::tie(status_.lag_bytes, status_.held_bytes) = std::tie(measured->bytes, measured->held_bytes);
   const Clock::time_point now = Clock::now();
-  if (stands_by(trouble) || (trouble.empty() && (measured ? !measured->is_behind : keeps_up(lag)))) {
-    caught_up_ = now;
+  if (stands_by(trouble) || (trouble.empty() && (measured ? !measured->is_behind : is_keeping_up(lag)))) {
+    caught_up_at_ = now;
     has_caught_up_ = trouble.empty();
   } else if (trouble.empty() && measured && measured->age) {
     // After a quiet hour the last commit is an hour old, although nothing has waited that long.
-    caught_up_ = has_caught_up_ ? std::max(caught_up_, now - *measured->age) : now - *measured->age;
+    caught_up_at_ = has_caught_up_ ? std::max(caught_up_at_, now - *measured->age) : now - *measured->age;
   }
   return std::exchange(status_.trouble, trouble) != trouble;
 }
@@ -77,7 +77,7 @@ void SourceHealth::set_denied(bool is_denied) {
   status_.is_denied = is_denied;
 }
 
-void SourceHealth::catch_up(const LogLag& measured) {
+void SourceHealth::note_lag_without_rows(const LogLag& measured) {
   // Only the source's own thread writes the trouble, so it may read it without the mutex.
   report(status_.trouble == kNotConnected ? std::string{} : std::string{status_.trouble}, std::nullopt, measured);
 }
@@ -89,19 +89,19 @@ void SourceHealth::count(const SourceStatus& counts) {
     status_.*counter = counts.*counter;
 }
 
-void SourceHealth::end() { wait_for(nullptr); }
+void SourceHealth::end() { note_call_started(nullptr); }
 
 SourceStatus SourceHealth::status() const {
   const std::lock_guard lock(mutex_);
   SourceStatus status = status_;
   if (awaited_peer_ == nullptr) return status;
   const Clock::time_point now = Clock::now();
-  if (now - caught_up_ >= kLeastLag && !stands_by(status.trouble))
-    status.behind_for = std::chrono::ceil<Duration>(now - caught_up_);
+  if (now - caught_up_at_ >= kMinReportedLag && !stands_by(status.trouble))
+    status.behind_for = std::chrono::ceil<Duration>(now - caught_up_at_);
   // The text names the limit and not the time so far, because each new text is written to the store.
-  if (now - call_begun_ > longest_call_)
+  if (now - call_started_at_ > hang_threshold_)
     status.trouble =
-        std::string{"it has waited for "} + awaited_peer_ + " for more than " + format_duration(longest_call_);
+        std::string{"it has waited for "} + awaited_peer_ + " for more than " + format_duration(hang_threshold_);
   return status;
 }
 

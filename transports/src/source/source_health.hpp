@@ -27,8 +27,8 @@ class SourceHealth {
   SourceHealth(std::string name, std::size_t in_flight, Duration longest_call);
 
   /// Notes that the source begins a call that may hang. `what` is a literal such as "its store".
-  void wait_for(const char* what);
-  /// Notes what the call to the broker that began with the last wait_for() has brought.
+  void note_call_started(const char* what);
+  /// Notes what the call to the broker that began with the last note_call_started() has brought.
   void received(std::span<const brokers::Message> messages);
   void received(std::span<const LogEvent> rows) { note_batch(rows.size()); }
   /// Updates the status after a batch or an error. Returns whether `trouble` differs from the previous one.
@@ -37,7 +37,7 @@ class SourceHealth {
   void set_denied(bool is_denied);
   /// Updates the lag of a log that has returned no rows so far. An earlier error stays, since this does not prove it
   /// over.
-  void catch_up(const LogLag& measured);
+  void note_lag_without_rows(const LogLag& measured);
   /// Copies the counters `taken`, `repeated`, `dead`, `lost` and `uncounted_losses`.
   void count(const SourceStatus& counts);
   /// Notes that the source has ended, so that it is neither behind nor hanging from now on.
@@ -49,17 +49,17 @@ class SourceHealth {
   using Clock = std::chrono::steady_clock;
 
   void note_batch(std::size_t size);
-  [[nodiscard]] bool keeps_up(std::optional<std::uint64_t> lag) const;
+  [[nodiscard]] bool is_keeping_up(std::optional<std::uint64_t> lag) const;
 
-  const std::size_t in_flight_;
-  const Duration longest_call_;
+  const std::size_t max_batch_messages_;
+  const Duration hang_threshold_;
   std::array<std::size_t, 3> recent_batch_sizes_{};  ///< The sizes of the last batches, the latest first.
   bool had_to_wait_for_batch_{false};  ///< The latest batch was not there yet when the source asked for it.
   mutable std::mutex mutex_;           ///< The mutex guards the members below.
   SourceStatus status_;
-  Clock::time_point caught_up_{Clock::now()};  ///< All that came before this time has been read.
-  bool has_caught_up_{false};                  ///< Until then, caught_up_ may only be the source's start.
-  Clock::time_point call_begun_{Clock::now()};
+  Clock::time_point caught_up_at_{Clock::now()};  ///< All that came before this time has been read.
+  bool has_caught_up_{false};                     ///< Until then, caught_up_at_ may only be the source's start.
+  Clock::time_point call_started_at_{Clock::now()};
   const char* awaited_peer_{"its store"};  ///< What the current call waits for. It is null after end().
 };
 

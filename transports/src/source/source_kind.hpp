@@ -15,15 +15,16 @@ namespace waybill::input {
 class MessageSink;
 
 struct SourceKind {
-  std::string name{};       ///< The name is the key of the source's stored place and of its metrics.
-  std::string shown{};      ///< The URL without secrets.
-  const char* peer{};       ///< What the source waits for, as its status says it: "its broker".
-  std::size_t in_flight{};  ///< The most messages of a batch.
-  Duration longest_call{};  ///< A call of the consumer that takes longer is reported as hanging.
+  std::string name{};              ///< The name is the key of the source's stored place and of its metrics.
+  std::string shown{};             ///< The URL without secrets.
+  const char* peer_description{};  ///< What the source waits for, as its status says it: "its broker".
+  std::size_t in_flight{};         ///< The most messages of a batch.
+  Duration hang_threshold{};       ///< A call of the consumer that takes longer is reported as hanging.
   /// The consumer's position stays before the events that are not delivered yet, so a store in memory loses none.
-  bool awaits_delivery{false};
-  bool knows_end{false};  ///< The consumer is ready() only when it has returned all that was there at its start.
-  std::string advice{};   ///< The text follows the warning of a message that gives no event.
+  bool position_waits_for_delivery{false};
+  bool is_ready_only_at_end{
+      false};  ///< The consumer is ready() only when it has returned all that was there at its start.
+  std::string unreadable_message_hint{};  ///< The text follows the warning of a message that gives no event.
   /// Turns a message into its events or a refusal. MessageReader::read() explains the arguments.
   std::function<MessageContent(const brokers::Message&, std::string_view spare_number, const Limits&)> read{};
   /// Makes the consumer, which outlives its connections. brokers::Settings explains `reader` and `checkpoint`.
@@ -42,11 +43,11 @@ struct SourceKind {
   bool (*allows_delivery)(const brokers::IConsumer&){nullptr};
 };
 
-/// Leaves `in_flight` and `longest_call` unset: reading them would load the broker's client library, which reread()
+/// Leaves `in_flight` and `hang_threshold` unset: reading them would load the broker's client library, which reread()
 /// does not need. Throws ConfigError.
-[[nodiscard]] SourceKind kind_of_broker(const Url& url);
+[[nodiscard]] SourceKind broker_source_kind(const Url& url);
 /// Throws ConfigError for wrong options.
-[[nodiscard]] Source source_of(SourceKind kind, BrokerSourceOptions options);
+[[nodiscard]] Source make_source(SourceKind kind, BrokerSourceOptions options);
 /// Implements reread_messages() and reread_rows().
 RereadResult reread(const SourceKind& kind, const BrokerSourceOptions& options, const SourceContext& context,
                     const std::function<bool()>& goes_on);

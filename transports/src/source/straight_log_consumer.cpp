@@ -18,15 +18,15 @@ namespace {
 /// A store in memory delivers only while the ReaderLease is valid. If another relay has read the log meanwhile, that
 /// relay has sent the same events and newer ones. This one then discards its buffer and starts again, as a new process
 /// would.
-class StraightLogConsumer final : public LogConsumer {
+class BufferOnlyLogConsumer final : public LogConsumer {
  public:
-  explicit StraightLogConsumer(Dependencies setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
-    if (deletes_rows()) purged_rows_.emplace(sink().plain_store(), settings().buffer);
+  explicit BufferOnlyLogConsumer(Dependencies setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
+    if (deletes_rows()) rows_to_delete_.emplace(sink().undecorated_store(), settings().buffer);
     if (!purges_events()) return;
-    BufferedEvents& buffered = buffered_events_.emplace(sink().plain_store(), sink().source());
+    BufferedEvents& buffered = buffered_events_.emplace(sink().undecorated_store(), sink().source());
     sink().on_inserted([&buffered](std::int64_t id) { buffered.add(id); });
     // Between two runs, another relay may have had a turn.
-    if (buffered.has_any()) buffer_state_ = BufferState::dropping;
+    if (buffered.has_own_events()) buffer_state_ = BufferState::dropping;
   }
 
   [[nodiscard]] bool allows_delivery() const noexcept override {
@@ -39,14 +39,16 @@ class StraightLogConsumer final : public LogConsumer {
     is_storing_ = false;
     if (is_discarding()) return;
     if (buffered_events_) buffered_events_->compact();
-    if (purged_rows_) purged_rows_->note_stored(refused_row_count_ != refused_before);
+    if (rows_to_delete_) rows_to_delete_->note_stored(refused_row_count_ != refused_before);
     has_refused_row_ = has_refused_row_ || refused_row_count_ != refused_before;
     if (!has_refused_row_) positions_.note_stored();
     undelivered_.add(positions_.stored(), batch_bytes_);
     positions_.note_delivered(undelivered_.delivered());
   }
 
-  [[nodiscard]] bool ready() const override { return has_room_ ? LogConsumer::ready() : undelivered_.is_stuck(); }
+  [[nodiscard]] bool ready() const override {
+    return has_buffer_room_ ? LogConsumer::ready() : undelivered_.is_stuck();
+  }
 
   [[nodiscard]] std::string trouble() const override {
     const std::string cause = blocking_reason();
@@ -70,7 +72,7 @@ class StraightLogConsumer final : public LogConsumer {
     return buffer_state_ == BufferState::outdated || buffer_state_ == BufferState::dropping;
   }
 
-  void note_replaced() override {
+  void on_replaced_as_reader() override {
     if (buffered_events_ && !positions_.returned().position.empty()) buffer_state_ = BufferState::outdated;
   }
 
@@ -81,14 +83,14 @@ class StraightLogConsumer final : public LogConsumer {
     if (buffer_state_ == BufferState::outdated)
       discard_buffer(*buffered_events_, "another relay has taken over the log");
     if (buffer_state_ == BufferState::filled && !is_connected() && !lease().is_valid(steady_time())) {
-      (void)undelivered_.has_any_left();  // This call purges the delivered events.
-      if (!is_storing_ && !buffered_events_->has_any())
+      (void)undelivered_.purge_and_check_remaining();  // This call purges the delivered events.
+      if (!is_storing_ && !buffered_events_->has_own_events())
         buffer_state_ = BufferState::empty;
-      else if (buffered_events_->has_foreign())
+      else if (buffered_events_->has_events_of_others())
         discard_buffer(*buffered_events_,
                        "the log can't be reached, and the store's other events must not wait for it");
     }
-    if (buffer_state_ == BufferState::dropping && buffered_events_->drop() && !is_storing_)
+    if (buffer_state_ == BufferState::dropping && buffered_events_->discard_own_events() && !is_storing_)
       buffer_state_ = BufferState::empty;
     return !is_discarding() && lease().may_read(steady_time());
   }
@@ -96,13 +98,13 @@ class StraightLogConsumer final : public LogConsumer {
   // An event that leaves the store counts as delivered. So the positions and the rows to delete are reset first, before
   // the events are removed.
   void discard_buffer(BufferedEvents& buffered, const std::string& why) {
-    if (undelivered_.has_any_left() && buffered.has_any())
+    if (undelivered_.purge_and_check_remaining() && buffered.has_own_events())
       warn(sink().source() + ": " + why +
            "; the events in memory are dropped here, and will be read from the log again");
     buffer_state_ = BufferState::dropping;
-    positions_ = StraightPositions{deletes_rows()};
+    positions_ = BufferOnlyPositions{deletes_rows()};
     undelivered_.clear();
-    if (purged_rows_) purged_rows_.emplace(sink().plain_store(), settings().buffer);
+    if (rows_to_delete_) rows_to_delete_.emplace(sink().undecorated_store(), settings().buffer);
     has_refused_row_ = false;
   }
 
@@ -111,69 +113,70 @@ class StraightLogConsumer final : public LogConsumer {
     for (Duration pause = std::chrono::milliseconds{2};; pause = std::min(pause + pause / 2, wait / 4)) {
       const std::size_t room = maintain_buffer() ? undelivered_.refresh() : 0;
       positions_.note_delivered(undelivered_.delivered());
-      has_room_ = room > 0;
-      if (has_room_ || steady_time() >= until) return room;
+      has_buffer_room_ = room > 0;
+      if (has_buffer_room_ || steady_time() >= until) return room;
       std::this_thread::sleep_for(pause);
     }
   }
 
   void save_if_due() override {
-    if (purged_rows_) {
-      const bool is_urgent = positions_.has_waiting_milestone() && !purged_rows_->holds_position();
-      if (is_urgent || steady_time() - deleted_at_ >= kSaveAfterRows) delete_rows(*purged_rows_);
+    if (rows_to_delete_) {
+      const bool is_urgent = positions_.forced_save_awaits_deletion() && !rows_to_delete_->blocks_position_advance();
+      if (is_urgent || steady_time() - rows_last_deleted_at_ >= kSaveIntervalWithRows) delete_rows(*rows_to_delete_);
     }
     if (positions_.is_save_due(steady_time())) save();
   }
 
-  void note_rows(std::span<const LogEvent> rows) override {
-    if (purged_rows_) purged_rows_->add(rows);
+  void before_storing_rows(std::span<const LogEvent> rows) override {
+    if (rows_to_delete_) rows_to_delete_->add(rows);
     is_storing_ = true;
     if (buffered_events_ && !rows.empty()) buffer_state_ = BufferState::filled;
     batch_bytes_ = 0;
-    for (const LogEvent& row : rows) batch_bytes_ += row.event.event_payload.size() + Undelivered::kBytesAroundEvent;
+    for (const LogEvent& row : rows)
+      batch_bytes_ += row.event.event_payload.size() + UndeliveredBatches::kEventOverheadBytes;
   }
 
-  void save_last() override {
-    if (buffered_events_ && (!context().drain || is_discarding())) buffered_events_->hand_over();
-    if (undelivered_.has_any_left() && context().drain)
+  void save_final_position() override {
+    if (buffered_events_ && (!context().drain || is_discarding())) buffered_events_->save_for_next_run();
+    if (undelivered_.purge_and_check_remaining() && context().drain)
       warn("the next run reads the log again from the first event that was not delivered");
     positions_.note_delivered(undelivered_.delivered());
-    if (purged_rows_) delete_rows(*purged_rows_);
-    if (purged_rows_ && purged_rows_->holds_position())
+    if (rows_to_delete_) delete_rows(*rows_to_delete_);
+    if (rows_to_delete_ && rows_to_delete_->blocks_position_advance())
       warn("some delivered rows are not deleted yet, so the next run reads them again");
     save();
   }
 
-  std::string last_delivered() override { return positions_.safe().position; }
+  std::string final_delivered_position() override { return positions_.safe().position; }
 
   [[nodiscard]] bool deletes_rows() const { return settings().delete_after && purges_events(); }
 
   [[nodiscard]] std::string blocking_reason() const {
     if (has_refused_row_) return "a row has given no event";
-    // A drain ends with what is left to do now, and save_last() tells of the rest.
+    // A drain ends with what is left to do now, and save_final_position() tells of the rest.
     if (context().drain && !undelivered_.is_stuck()) return {};
     return undelivered_.blocking_reason();
   }
 
-  void delete_rows(PurgedRows& rows) {
+  void delete_rows(RowsOfPurgedEvents& rows) {
     run_best_effort(
         [&] { rows.erase_due([this](std::span<const std::string> references) { erase_rows(references); }); });
-    deleted_at_ = steady_time();
+    rows_last_deleted_at_ = steady_time();
     if (const std::size_t count = rows.take_abandoned_row_count(); count != 0)
       warn("gave up deleting " + counted(count, "delivered row") + ", as too many are waiting");
-    if (!rows.holds_position()) positions_.note_deleted();
+    if (!rows.blocks_position_advance()) positions_.note_deleted();
   }
 
   void warn(const std::string& text) const { context().log(LogLevel::warning, text); }
 
-  StraightPositions positions_{deletes_rows()};
-  Undelivered undelivered_{sink().plain_store(), settings().buffer};  ///< It has an entry for each batch.
-  std::optional<PurgedRows> purged_rows_;
-  Duration deleted_at_{};
+  BufferOnlyPositions positions_{deletes_rows()};
+  UndeliveredBatches undelivered_{sink().undecorated_store(), settings().buffer};  ///< It has an entry for each batch.
+  std::optional<RowsOfPurgedEvents> rows_to_delete_;
+  Duration rows_last_deleted_at_{};
   std::size_t batch_bytes_{0};          ///< The bytes that the last batch's events take in the buffer.
   std::uint64_t refused_row_count_{0};  ///< The number of rows that had given no event at the last acknowledge().
   bool has_refused_row_{false};         ///< Only the log keeps such a row, so the position must never pass it.
-  bool has_room_{true};
+  bool has_buffer_room_{true};
   bool is_storing_{false};                         ///< The last batch is not acknowledged yet.
   std::optional<BufferedEvents> buffered_events_;  ///< It is set if purges_events().
   std::atomic<BufferState> buffer_state_{BufferState::empty};
@@ -181,8 +184,8 @@ class StraightLogConsumer final : public LogConsumer {
 
 }  // namespace
 
-std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting) {
-  return std::make_unique<StraightLogConsumer>(std::move(setting));
+std::unique_ptr<LogConsumer> make_buffer_only_consumer(LogConsumer::Dependencies setting) {
+  return std::make_unique<BufferOnlyLogConsumer>(std::move(setting));
 }
 
 }  // namespace waybill::input

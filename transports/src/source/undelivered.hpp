@@ -16,20 +16,20 @@ namespace waybill::input {
 /// The relay does not report its deliveries to the source. But ids rise, so each batch remembers the store's highest id
 /// after it was appended, and is delivered once the oldest unfinished event has a higher id. This class also purges the
 /// finished events from a store in memory, and limits the bytes that such a store holds.
-class Undelivered {
+class UndeliveredBatches {
  public:
   /// The approximate overhead of an event in a store in memory, in addition to its texts.
-  static constexpr std::size_t kBytesAroundEvent = 1200;
+  static constexpr std::size_t kEventOverheadBytes = 1200;
 
-  Undelivered(IEventRepository& store, std::size_t most_bytes)
-      : store_(store), most_bytes_(most_bytes), purges_finished_events_(store.store_traits().is_in_memory) {}
+  UndeliveredBatches(IEventRepository& store, std::size_t most_bytes)
+      : store_(store), max_buffer_bytes_(most_bytes), purges_finished_events_(store.store_traits().is_in_memory) {}
 
   /// Notes a batch whose events have just been appended.
   void add(LogProgress progress, std::size_t bytes);
   /// Purges the finished events, updates delivered(), and returns how many more bytes the buffer can take.
   [[nodiscard]] std::size_t refresh();
   /// Purges and refreshes at once, and returns whether an unfinished batch is left.
-  [[nodiscard]] bool has_any_left();
+  [[nodiscard]] bool purge_and_check_remaining();
   /// Forgets all batches, and what was delivered.
   void clear();
 
@@ -47,27 +47,27 @@ class Undelivered {
     LogProgress progress;
     std::int64_t last_id;
     std::size_t bytes;
-    Duration added;
+    Duration added_at;
   };
 
   [[nodiscard]] std::optional<Event> oldest_or_newest_event(bool newest) const;
   /// Selects the events that hold the position.
   [[nodiscard]] EventFilter filter_of_blocking_events() const;
   void purge();
-  void recount();
+  void recount_buffered_bytes();
 
   IEventRepository& store_;
-  const std::size_t most_bytes_;
+  const std::size_t max_buffer_bytes_;
   const bool purges_finished_events_;
   std::deque<Batch> batches_;
   LogProgress delivered_;
   std::optional<Event> oldest_blocking_event_;
   std::pair<std::int64_t, Duration>
       oldest_id_and_since_;  ///< The id of oldest_blocking_event_, and since when it has been the oldest.
-  std::size_t bytes_{0};
+  std::size_t buffered_bytes_{0};
   Duration purged_at_{steady_time()};
   Duration last_progress_at_{steady_time()};  ///< An event was last added or purged at this time.
-  bool has_gaps_{false};                      ///< Events have been purged that `bytes_` may still count.
+  bool needs_byte_recount_{false};            ///< Events have been purged that `buffered_bytes_` may still count.
   bool is_stuck_{false};
 };
 

@@ -19,9 +19,9 @@
 namespace waybill::input {
 namespace {
 
-constexpr std::size_t kBytesAroundPart = 64;
+constexpr std::size_t kPartOverheadBytes = 64;
 
-constexpr std::array<std::pair<std::string_view, std::string brokers::Message::*>, 6> kKeptFields{{
+constexpr std::array<std::pair<std::string_view, std::string brokers::Message::*>, 6> kStoredMessageFields{{
     {"topic", &brokers::Message::topic},
     {"routing_key", &brokers::Message::routing_key},
     {"key", &brokers::Message::key},
@@ -38,7 +38,7 @@ std::string with_member(std::string object, std::string_view key, std::string_vi
 /// The body is written so that people can read it, unless that makes the object longer than `most`.
 std::string message_as_json(const brokers::Message& message, std::string_view source, std::size_t most) {
   std::string object = with_member("{}", "source", source);
-  for (const auto& [name, member] : kKeptFields)
+  for (const auto& [name, member] : kStoredMessageFields)
     add_member(object, name, json_string(brokers::as_text(message.*member)));
   std::string headers = "{}";
   for (const auto& [name, value] : message.headers)
@@ -54,7 +54,7 @@ std::string message_as_json(const brokers::Message& message, std::string_view so
   return with_member(std::move(object), "body_base64", base64_encode(message.body));
 }
 
-std::string number_of_part(const std::string& first, std::size_t part) {
+std::string event_number_of_part(const std::string& first, std::size_t part) {
   return part == 1 ? first : first + '/' + std::to_string(part);
 }
 
@@ -68,11 +68,11 @@ std::string member_text(const JsonFields& fields, std::string_view name) {
 JsonFields all_fields(std::string_view object) { return json_fields(object, SIZE_MAX); }
 
 /// Returns the whole text, or "" when a part is missing.
-std::string joined_parts(const Event& first, IEventQueries& store) {
+std::string reassembled_message_json(const Event& first, IEventQueries& store) {
   const std::string parts = member_text(all_fields(first.event_payload), "parts");
   std::string whole;
   for (std::size_t part = 1;; ++part) {
-    const std::optional<Event> event = store.find(number_of_part(first.event_no, part));
+    const std::optional<Event> event = store.find(event_number_of_part(first.event_no, part));
     if (!event) return {};
     whole += base64_decode(member_text(all_fields(event->event_payload), "text_base64")).value_or("");
     if (std::to_string(part) == parts) return whole;
@@ -81,14 +81,14 @@ std::string joined_parts(const Event& first, IEventQueries& store) {
 
 }  // namespace
 
-std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::string_view source,
-                                        std::string_view identity, const Limits& limits) {
+std::vector<NewEvent> dead_events_holding_message(const brokers::Message& message, std::string_view source,
+                                                  std::string_view identity, const Limits& limits) {
   const std::string digested = fitted(std::string(64, ' ').append(source).append(" ").append(identity));
   const std::string number = "unreadable" + digested.substr(digested.rfind('~'));
   std::vector<NewEvent> events;
   const auto add = [&](std::string payload) {
     // The message gets an aggregate of its own, so that it blocks no other event.
-    events.push_back(new_event(number_of_part(number, events.size() + 1), {kMessageAggregate, number},
+    events.push_back(new_event(event_number_of_part(number, events.size() + 1), {kDeadMessageAggregateType, number},
                                std::string{kUnreadableType}, std::move(payload)));
     events.back().max_retry_count = 0;
   };
@@ -96,10 +96,10 @@ std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::st
   std::string whole = message_as_json(message, source, most);
   if (whole.size() <= most) {
     add(std::move(whole));
-  } else if (most < 2 * kBytesAroundPart) {
+  } else if (most < 2 * kPartOverheadBytes) {
     add("0");  // No part has room in such a store.
   } else {
-    const std::size_t step = (most - kBytesAroundPart) / 4 * 3;
+    const std::size_t step = (most - kPartOverheadBytes) / 4 * 3;
     const std::string parts = std::to_string((whole.size() + step - 1) / step);
     for (std::size_t at = 0; at < whole.size(); at += step)
       add(with_member(R"({"part":)" + std::to_string(events.size() + 1) + R"(,"parts":)" + parts + '}', "text_base64",
@@ -108,13 +108,13 @@ std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::st
   return events;
 }
 
-std::optional<KeptMessage> kept_message(const Event& event, IEventQueries& store) {
+std::optional<RestoredMessage> restore_dead_message(const Event& event, IEventQueries& store) {
   const std::string part = member_text(all_fields(event.event_payload), "part");
   if (!part.empty() && part != "1") return std::nullopt;
-  const std::string whole = part.empty() ? event.event_payload : joined_parts(event, store);
+  const std::string whole = part.empty() ? event.event_payload : reassembled_message_json(event, store);
   const JsonFields fields = all_fields(whole);
-  KeptMessage kept{.source = member_text(fields, "source")};
-  for (const auto& [name, member] : kKeptFields) kept.message.*member = member_text(fields, name);
+  RestoredMessage kept{.source = member_text(fields, "source")};
+  for (const auto& [name, member] : kStoredMessageFields) kept.message.*member = member_text(fields, name);
   const std::string headers = member_text(fields, "headers");
   for (const auto& [name, value] : all_fields(headers))
     if (value.starts_with('"')) kept.message.headers.emplace_back(name, json_unquote(value));

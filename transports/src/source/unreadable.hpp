@@ -14,19 +14,20 @@
 
 namespace waybill::input {
 
-inline constexpr const char* kMessageAggregate = "waybill.message";
+inline constexpr const char* kDeadMessageAggregateType = "waybill.message";
 
 /// Returns the dead event that holds the message, or several in one aggregate if it does not fit into one payload.
 /// `identity` must be unique to the message, because the event numbers are derived from it.
-[[nodiscard]] std::vector<NewEvent> unreadable_events(const brokers::Message& message, std::string_view source,
-                                                      std::string_view identity, const Limits& limits);
+[[nodiscard]] std::vector<NewEvent> dead_events_holding_message(const brokers::Message& message,
+                                                                std::string_view source, std::string_view identity,
+                                                                const Limits& limits);
 
-struct KeptMessage {
+struct RestoredMessage {
   brokers::Message message{};
   std::string source{};  ///< The source is empty when it was not recorded.
 };
 
 /// Returns the message that this event holds or begins, or nullopt if it is a later part or something is missing.
-[[nodiscard]] std::optional<KeptMessage> kept_message(const Event& event, IEventQueries& store);
+[[nodiscard]] std::optional<RestoredMessage> restore_dead_message(const Event& event, IEventQueries& store);
 
 }  // namespace waybill::input

@@ -10,7 +10,7 @@
 namespace waybill::transports {
 
 /// Thread-compatible. It judges nothing: libzmq ends the connection of a peer whose bytes make no sense.
-class FrameMeter {
+class FrameSizeParser {
  public:
   /// Calls `on_frame(size, is_command)` for each frame that ends in these bytes. With CURVE, no frame shows as a
   /// command.
@@ -18,51 +18,54 @@ class FrameMeter {
   void read(std::string_view bytes, const OnFrame& on_frame) {
     while (!bytes.empty()) {
       std::size_t used = 1;
-      if (step_ == Step::body) {
-        used = static_cast<std::size_t>(std::min<std::uint64_t>(left_, bytes.size()));
-        left_ -= used;
+      if (parse_state_ == ParseState::body) {
+        used = static_cast<std::size_t>(std::min<std::uint64_t>(step_byte_counter_, bytes.size()));
+        step_byte_counter_ -= used;
       } else {
-        take(static_cast<std::uint8_t>(bytes.front()));
+        parse_header_byte(static_cast<std::uint8_t>(bytes.front()));
       }
       bytes.remove_prefix(used);
-      if (step_ == Step::older && ++left_ % kShortestFrame == 0) on_frame(kShortestFrame, false);
-      if (step_ != Step::body || left_ > 0) continue;
-      on_frame(size_, (flags_ & (kCommand | kMore)) == kCommand);
-      step_ = Step::flags;
+      if (parse_state_ == ParseState::legacy_protocol && ++step_byte_counter_ % kMinFrameBytes == 0)
+        on_frame(kMinFrameBytes, false);
+      if (parse_state_ != ParseState::body || step_byte_counter_ > 0) continue;
+      on_frame(frame_size_, (flags_ & (kFlagCommand | kFlagMore)) == kFlagCommand);
+      parse_state_ = ParseState::flags;
     }
   }
 
  private:
-  /// Versions before 3 are `older`. Their bytes count as the most frames that they could be.
-  enum class Step { greeting, flags, size, body, older };
-  static constexpr unsigned kMore = 1;
-  static constexpr unsigned kLong = 2;
-  static constexpr unsigned kCommand = 4;
-  static constexpr std::uint64_t kShortestFrame = 2;
+  /// Versions before 3 are `legacy_protocol`. Their bytes count as the most frames that they could be.
+  enum class ParseState { greeting, flags, size, body, legacy_protocol };
+  static constexpr unsigned kFlagMore = 1;
+  static constexpr unsigned kFlagLongSize = 2;
+  static constexpr unsigned kFlagCommand = 4;
+  static constexpr std::uint64_t kMinFrameBytes = 2;
   static constexpr std::uint64_t kGreetingBytes = 64;
 
-  void take(std::uint8_t byte) {
-    if (step_ == Step::greeting) {
-      const std::uint64_t at = left_++;
-      if ((at == 0 && byte != 0xFF) || (at == 9 && byte % 2 == 0) || (at == 10 && byte < 2)) step_ = Step::older;
-      if (left_ == kGreetingBytes) step_ = Step::flags;
-    } else if (step_ == Step::flags) {
+  void parse_header_byte(std::uint8_t byte) {
+    if (parse_state_ == ParseState::greeting) {
+      const std::uint64_t at = step_byte_counter_++;
+      if ((at == 0 && byte != 0xFF) || (at == 9 && byte % 2 == 0) || (at == 10 && byte < 2))
+        parse_state_ = ParseState::legacy_protocol;
+      if (step_byte_counter_ == kGreetingBytes) parse_state_ = ParseState::flags;
+    } else if (parse_state_ == ParseState::flags) {
       flags_ = byte;
-      size_ = 0;
-      left_ = (flags_ & kLong) != 0 ? sizeof size_ : 1;
-      step_ = Step::size;
-    } else if (step_ == Step::size) {
-      size_ = size_ << 8U | byte;
-      if (--left_ > 0) return;
-      left_ = size_;
-      step_ = Step::body;
+      frame_size_ = 0;
+      step_byte_counter_ = (flags_ & kFlagLongSize) != 0 ? sizeof frame_size_ : 1;
+      parse_state_ = ParseState::size;
+    } else if (parse_state_ == ParseState::size) {
+      frame_size_ = frame_size_ << 8U | byte;
+      if (--step_byte_counter_ > 0) return;
+      step_byte_counter_ = frame_size_;
+      parse_state_ = ParseState::body;
     }
   }
 
-  Step step_{Step::greeting};
+  ParseState parse_state_{ParseState::greeting};
   unsigned flags_{0};
-  std::uint64_t size_{0};
-  std::uint64_t left_{0};  ///< Bytes that are left of the size or the body; in the other steps, those read so far.
+  std::uint64_t frame_size_{0};
+  std::uint64_t step_byte_counter_{
+      0};  ///< Bytes that are left of the size or the body; in the other steps, those read so far.
 };
 
 }  // namespace waybill::transports

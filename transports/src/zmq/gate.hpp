@@ -31,7 +31,7 @@ struct Entrance {
   OwnedDescriptor listening;
   std::size_t most_waiting_bytes{0};  ///< of all peers together; each frame counts 128 more than its size
   bool encrypted{false};
-  std::function<void(const char*)> refused;  ///< It gets a constant text, in the gate's thread.
+  std::function<void(const char*)> on_refusal;  ///< It gets a constant text, in the gate's thread.
 };
 
 /// It has a thread of its own. Its methods are for the thread that uses the socket. It must outlive the socket's
@@ -52,72 +52,73 @@ class Gate {
   /// As the free function, which must not be used on the socket: this makes room for more.
   [[nodiscard]] bool receive(zmq::socket_t& socket, Frames& frames);
   /// Wait for this beside the socket. It is readable while the gate is shut, and then receive() must be called.
-  [[nodiscard]] zmq::pollitem_t item() const { return owner_bell_.item(); }
+  [[nodiscard]] zmq::pollitem_t item() const { return socket_thread_wakeup_.item(); }
 
  private:
   using SteadyClock = std::chrono::steady_clock;
-  struct Link;
+  struct ProxiedLink;
 
   /// One of a link's two connections.
-  struct End {
-    Link* link{nullptr};
+  struct LinkEnd {
+    ProxiedLink* link{nullptr};
     OwnedDescriptor connection;
-    std::string unsent{};      ///< Nothing more is read from the other end until this has gone.
-    bool broken{false};        ///< Nothing can be sent, but there may be something left to read.
-    std::uint32_t awaited{0};  ///< epoll's events
+    std::string unsent{};           ///< Nothing more is read from the other end until this has gone.
+    bool has_send_failed{false};    ///< Nothing can be sent, but there may be something left to read.
+    std::uint32_t epoll_events{0};  ///< epoll's events
   };
 
   /// Joins a peer to the socket.
-  struct Link {
-    End peer;
-    End socket;
+  struct ProxiedLink {
+    LinkEnd peer;
+    LinkEnd socket;
     std::string name{};
-    FrameMeter meter{};
-    std::atomic<std::int64_t> unfinished{0};  ///< The load that has come since a message of this peer was received.
-    SteadyClock::time_point heartbeats_until{};
-    bool greeted{false};  ///< libzmq has accepted the connection.
-    bool held{false};     ///< The peer has sent something, and waits for the gate to open.
-    bool ended{false};
+    FrameSizeParser frame_parser{};
+    std::atomic<std::int64_t> unreceived_bytes{
+        0};  ///< The load that has come since a message of this peer was received.
+    SteadyClock::time_point heartbeat_budget_used_until{};
+    bool is_accepted_by_zmq{false};  ///< libzmq has accepted the connection.
+    bool is_paused{false};           ///< The peer has sent something, and waits for the gate to open.
+    bool is_closed{false};
   };
 
   void start();
   void run();
-  void admit();
-  [[nodiscard]] OwnedDescriptor dial();
-  void on_event(End& end, std::uint32_t events);
-  void pass_on(End& from, End& to);
-  static void send_to(End& end, std::string_view bytes);
-  void count(Link& link, std::string_view bytes);
-  [[nodiscard]] bool is_heartbeat(Link& link, std::uint64_t size, bool is_command) const;
-  [[nodiscard]] std::int64_t load_of(std::uint64_t frame_size) const;
-  [[nodiscard]] std::int64_t settle(const Frames& frames);
-  void add_load(std::int64_t load);
-  void watch(Link& link);
-  void watch(int descriptor, void* tag, std::uint32_t& awaited, std::uint32_t events);
-  void finish(Link& link);
+  void accept_connection();
+  [[nodiscard]] OwnedDescriptor connect_to_peer();
+  void on_event(LinkEnd& end, std::uint32_t events);
+  void forward_bytes(LinkEnd& from, LinkEnd& to);
+  static void send_to(LinkEnd& end, std::string_view bytes);
+  void count(ProxiedLink& link, std::string_view bytes);
+  [[nodiscard]] bool is_heartbeat(ProxiedLink& link, std::uint64_t size, bool is_command) const;
+  [[nodiscard]] std::int64_t estimated_frame_memory(std::uint64_t frame_size) const;
+  [[nodiscard]] std::int64_t account_received_message(const Frames& frames);
+  void add_queued_memory(std::int64_t load);
+  void watch(ProxiedLink& link);
+  void watch(int descriptor, void* tag, std::uint32_t& epoll_events, std::uint32_t events);
+  void mark_link_closed(ProxiedLink& link);
   /// Lets held links go on if the gate is open, and closes those that have ended.
-  void tidy();
+  void resume_and_close_links();
 
-  Entrance entrance_;
-  std::string onward_;  ///< Where a connection that was accepted leads.
-  const bool dials_;    ///< The socket connects to the gate, and the gate to its peer.
-  const std::int64_t most_waiting_;
-  std::atomic<std::int64_t> waiting_{0};
-  std::atomic<bool> shut_{false};
+  Entrance listener_;
+  std::string forward_endpoint_;  ///< Where a connection that was accepted leads.
+  const bool is_outbound_;        ///< The socket connects to the gate, and the gate to its peer.
+  const std::int64_t max_queued_memory_;
+  std::atomic<std::int64_t> queued_memory_{0};
+  std::atomic<bool> is_input_paused_{false};
   std::atomic<bool> stop_{false};
-  Bell bell_;
-  Bell owner_bell_;
-  std::mutex mutex_;  ///< Guards changes of `shut_` with `owner_bell_`, and of `links_`.
-  std::map<std::string, std::unique_ptr<Link>> links_;
+  Bell proxy_thread_wakeup_;
+  Bell socket_thread_wakeup_;
+  std::mutex mutex_;  ///< Guards changes of `is_input_paused_` with `socket_thread_wakeup_`, and of `links_`.
+  std::map<std::string, std::unique_ptr<ProxiedLink>> links_;
 
   // Only the gate's thread uses these.
   OwnedDescriptor epoll_;
-  std::uint32_t awaited_connections_{0};
-  SteadyClock::time_point rest_until_{};  ///< No connection is accepted before.
-  OwnedDescriptor dialled_;               ///< A connection to the peer that waits for libzmq's next call.
-  int ungreeted_{0};
-  std::deque<Link*> held_;
-  std::vector<Link*> ended_;
+  std::uint32_t listener_epoll_events_{0};
+  SteadyClock::time_point accept_paused_until_{};  ///< No connection is accepted before.
+  OwnedDescriptor spare_peer_connection_;          ///< A connection to the peer that waits for libzmq's next call.
+  int links_awaiting_zmq_accept_{0};
+  std::deque<ProxiedLink*> paused_links_;
+  std::vector<ProxiedLink*> closed_links_;
   std::vector<char> buffer_;
   std::thread thread_;
 };

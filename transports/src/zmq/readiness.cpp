@@ -15,7 +15,7 @@ namespace waybill::transports {
 namespace {
 
 /// A descriptor that is in the set already stays as it is, and one that is closed leaves by itself.
-void add_to_set(int epoll, int descriptor) {
+void add_to_epoll(int epoll, int descriptor) {
   epoll_event event{.events = EPOLLIN, .data = {}};
   ::epoll_ctl(epoll, EPOLL_CTL_ADD, descriptor, &event);
 }
@@ -23,26 +23,26 @@ void add_to_set(int epoll, int descriptor) {
 }  // namespace
 
 Readiness::~Readiness() {
-  for (const int file : {epoll_, timer_})
+  for (const int file : {epoll_fd_, timer_fd_})
     if (file >= 0) ::close(file);
 }
 
 int Readiness::descriptor() {
-  if (epoll_ >= 0) return epoll_;
-  if (timer_ < 0) timer_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
-  if (timer_ >= 0) epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
-  if (epoll_ < 0) throw std::system_error(errno, std::generic_category(), "a subscriber's descriptor");
-  add_to_set(epoll_, timer_);
+  if (epoll_fd_ >= 0) return epoll_fd_;
+  if (timer_fd_ < 0) timer_fd_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+  if (timer_fd_ >= 0) epoll_fd_ = ::epoll_create1(EPOLL_CLOEXEC);
+  if (epoll_fd_ < 0) throw std::system_error(errno, std::generic_category(), "a subscriber's descriptor");
+  add_to_epoll(epoll_fd_, timer_fd_);
   arm({}, Duration{0});
-  return epoll_;
+  return epoll_fd_;
 }
 
 void Readiness::arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest, int other) noexcept {
-  if (epoll_ < 0) return;
-  if (other >= 0) add_to_set(epoll_, other);
+  if (epoll_fd_ < 0) return;
+  if (other >= 0) add_to_epoll(epoll_fd_, other);
   try {
     for (zmq::socket_t* socket : sockets) {
-      add_to_set(epoll_, socket->get(zmq::sockopt::fd));
+      add_to_epoll(epoll_fd_, socket->get(zmq::sockopt::fd));
       if ((socket->get(zmq::sockopt::events) & ZMQ_POLLIN) != 0) longest = Duration{0};
     }
   } catch (const zmq::error_t&) {
@@ -52,7 +52,7 @@ void Readiness::arm(std::initializer_list<zmq::socket_t*> sockets, Duration long
   itimerspec time{};
   time.it_value.tv_sec = static_cast<std::time_t>(micros / 1'000'000);
   time.it_value.tv_nsec = static_cast<long>(micros % 1'000'000 * 1000);
-  ::timerfd_settime(timer_, 0, &time, nullptr);
+  ::timerfd_settime(timer_fd_, 0, &time, nullptr);
 }
 
 }  // namespace waybill::transports

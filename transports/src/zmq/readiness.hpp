@@ -23,8 +23,8 @@ class Readiness {
   void arm(std::initializer_list<zmq::socket_t*> sockets, Duration longest, int other = -1) noexcept;
 
  private:
-  int epoll_{-1};
-  int timer_{-1};
+  int epoll_fd_{-1};
+  int timer_fd_{-1};
 };
 
 }  // namespace waybill::transports

@@ -33,13 +33,13 @@ struct SocketAddress {
   socklen_t size{sizeof(sockaddr_storage)};
 
   [[nodiscard]] sockaddr* get() { return static_cast<sockaddr*>(static_cast<void*>(&storage)); }
-  [[nodiscard]] bool is_local() const { return storage.ss_family == AF_UNIX; }
+  [[nodiscard]] bool is_unix_socket() const { return storage.ss_family == AF_UNIX; }
   [[nodiscard]] std::string bytes() const {
     return {static_cast<const char*>(static_cast<const void*>(&storage)), size};
   }
 };
 
-std::vector<SocketAddress> local_address(const std::string& path) {
+std::vector<SocketAddress> unix_socket_address(const std::string& path) {
   sockaddr_un local{};
   if (path.size() >= sizeof local.sun_path) return {};
   local.sun_family = AF_UNIX;
@@ -52,7 +52,7 @@ std::vector<SocketAddress> local_address(const std::string& path) {
 }
 
 std::vector<SocketAddress> addresses_of(const std::string& endpoint) {
-  if (endpoint.starts_with("ipc://")) return local_address(endpoint.substr(kSchemeLength));
+  if (endpoint.starts_with("ipc://")) return unix_socket_address(endpoint.substr(kSchemeLength));
   const std::size_t colon = endpoint.rfind(':');
   std::string host = endpoint.substr(kSchemeLength, colon - kSchemeLength);
   if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
@@ -78,7 +78,7 @@ void set_socket_option(const OwnedDescriptor& socket, int level, int option, int
 /// Connections inherit these options from the socket that listens.
 OwnedDescriptor socket_for(const SocketAddress& address) {
   OwnedDescriptor socket{::socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)};
-  if (!socket || address.is_local()) return socket;
+  if (!socket || address.is_unix_socket()) return socket;
   if (address.storage.ss_family == AF_INET6) set_socket_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 0);
   set_socket_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
   set_socket_option(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -88,7 +88,7 @@ OwnedDescriptor socket_for(const SocketAddress& address) {
   return socket;
 }
 
-bool gets_connected(const OwnedDescriptor& socket, std::span<const pollfd> interruptions) {
+bool wait_until_connected(const OwnedDescriptor& socket, std::span<const pollfd> interruptions) {
   constexpr int kLongestMilliseconds = 3500;  // TCP tries three times in this time.
   std::vector<pollfd> items(interruptions.begin(), interruptions.end());
   items.push_back({socket.get(), POLLOUT, 0});
@@ -98,7 +98,7 @@ bool gets_connected(const OwnedDescriptor& socket, std::span<const pollfd> inter
 }  // namespace
 
 OwnedDescriptor::~OwnedDescriptor() {
-  if (number_ >= 0) ::close(number_);
+  if (fd_ >= 0) ::close(fd_);
 }
 
 OwnedDescriptor listen_at(const std::string& endpoint, std::optional<unsigned> mode) {
@@ -113,7 +113,7 @@ OwnedDescriptor listen_at(const std::string& endpoint, std::optional<unsigned> m
   OwnedDescriptor socket = socket_for(address);
   require(static_cast<bool>(socket));
   const std::string path = endpoint.substr(kSchemeLength);
-  const bool has_file = address.is_local() && !path.starts_with('@');
+  const bool has_file = address.is_unix_socket() && !path.starts_with('@');
   if (has_file) ::unlink(path.c_str());
   set_socket_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
   require(::bind(socket.get(), address.get(), address.size) == 0);
@@ -124,7 +124,7 @@ OwnedDescriptor listen_at(const std::string& endpoint, std::optional<unsigned> m
 
 std::string with_bound_port(const std::string& endpoint, int listening) {
   SocketAddress address;
-  if (::getsockname(listening, address.get(), &address.size) != 0 || address.is_local()) return endpoint;
+  if (::getsockname(listening, address.get(), &address.size) != 0 || address.is_unix_socket()) return endpoint;
   sockaddr_in start{};  // IPv6 has its port in the same place.
   std::memcpy(&start, &address.storage, sizeof start);
   return endpoint.substr(0, endpoint.rfind(':') + 1) + std::to_string(ntohs(start.sin_port));
@@ -137,27 +137,27 @@ OwnedDescriptor connect_to(const std::string& endpoint, std::span<const pollfd> 
     // For an address that is nothing but its family, Linux chooses a name.
     if (endpoint.starts_with("ipc://@") && ::bind(socket.get(), address.get(), sizeof(sa_family_t)) != 0) continue;
     // Keep-alive rests while sent bytes are unacknowledged, so a cut link needs this limit in milliseconds too.
-    if (!address.is_local()) set_socket_option(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, 11'000);
+    if (!address.is_unix_socket()) set_socket_option(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, 11'000);
     if (::connect(socket.get(), address.get(), address.size) == 0) return socket;
-    if (errno == EINPROGRESS && gets_connected(socket, interruptions)) return socket;
+    if (errno == EINPROGRESS && wait_until_connected(socket, interruptions)) return socket;
   }
   return OwnedDescriptor{};
 }
 
-std::string private_endpoint() { return "ipc://@waybill-" + detail::random_hex(32); }
+std::string random_abstract_endpoint() { return "ipc://@waybill-" + detail::random_hex(32); }
 
-bool is_own_process(int connection) {
+bool is_peer_this_process(int connection) {
   ucred peer{};
   socklen_t size = sizeof peer;
   return ::getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.pid == ::getpid();
 }
 
-std::string own_name(int connection) {
+std::string local_socket_name(int connection) {
   SocketAddress address;
   return ::getsockname(connection, address.get(), &address.size) == 0 ? address.bytes() : std::string{};
 }
 
-std::string peer_name(int connection) {
+std::string peer_socket_name(int connection) {
   SocketAddress address;
   return ::getpeername(connection, address.get(), &address.size) == 0 ? address.bytes() : std::string{};
 }

@@ -14,21 +14,21 @@ namespace waybill::transports {
 /// Owns a file descriptor, or none. Thread-compatible.
 class OwnedDescriptor {
  public:
-  explicit OwnedDescriptor(int number = -1) : number_(number) {}
+  explicit OwnedDescriptor(int number = -1) : fd_(number) {}
   ~OwnedDescriptor();
-  OwnedDescriptor(OwnedDescriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
+  OwnedDescriptor(OwnedDescriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
   OwnedDescriptor& operator=(OwnedDescriptor&& other) noexcept {
-    std::swap(number_, other.number_);
+    std::swap(fd_, other.fd_);
     return *this;
   }
   OwnedDescriptor(const OwnedDescriptor&) = delete;
   OwnedDescriptor& operator=(const OwnedDescriptor&) = delete;
 
-  [[nodiscard]] int get() const { return number_; }
-  explicit operator bool() const { return number_ >= 0; }
+  [[nodiscard]] int get() const { return fd_; }
+  explicit operator bool() const { return fd_ >= 0; }
 
  private:
-  int number_;
+  int fd_;
 };
 
 // None of the sockets blocks. Over TCP they have keep-alive, which gives a silent peer up after 11 s.
@@ -40,12 +40,12 @@ class OwnedDescriptor {
 /// Returns none if the endpoint can't be reached now, or if something happens to one of the `interruptions` first.
 [[nodiscard]] OwnedDescriptor connect_to(const std::string& endpoint, std::span<const pollfd> interruptions = {});
 
-/// Returns a new endpoint without a file. Every process can connect to it, so ask is_own_process().
-[[nodiscard]] std::string private_endpoint();
-[[nodiscard]] bool is_own_process(int connection);
+/// Returns a new endpoint without a file. Every process can connect to it, so ask is_peer_this_process().
+[[nodiscard]] std::string random_abstract_endpoint();
+[[nodiscard]] bool is_peer_this_process(int connection);
 /// Each connection that connect_to() makes to a private endpoint has a name, which the other end sees as its peer's.
-[[nodiscard]] std::string own_name(int connection);
-[[nodiscard]] std::string peer_name(int connection);
+[[nodiscard]] std::string local_socket_name(int connection);
+[[nodiscard]] std::string peer_socket_name(int connection);
 
 /// Returns whether the process may open a few dozen more files.
 [[nodiscard]] bool has_spare_descriptors();

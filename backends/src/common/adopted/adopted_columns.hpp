@@ -19,12 +19,12 @@
 
 namespace waybill::backends {
 
-inline constexpr std::array<std::string_view, 6> kTimes{"next_retry_time", "lock_until",  "last_publish_time",
-                                                        "published_time",  "create_time", "update_time"};
+inline constexpr std::array<std::string_view, 6> kTimeColumns{"next_retry_time", "lock_until",  "last_publish_time",
+                                                              "published_time",  "create_time", "update_time"};
 
 /// Pairs each side table of biz_outbox_event (archive and daily counts) with its counterpart for the job queue,
 /// biz_message_event. Other existing tables have no side tables.
-inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kMessageTables{
+inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kJobSideTableNames{
     {{"biz_outbox_event_archive", "biz_message_event_archive"},
      {"biz_event_stat", "biz_message_stat"},
      {"waybill_stat_day", "waybill_message_stat_day"}}};
@@ -40,65 +40,65 @@ inline constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kM
 }
 
 /// The fields of the delivery state that Waybill writes back to the table, if the table has columns for them.
-inline constexpr std::array<std::string_view, 9> kWritten{"retry_count", "next_retry_time",   "locked_by",
-                                                          "lock_until",  "last_publish_time", "published_time",
-                                                          "fail_reason", "version",           "update_time"};
+inline constexpr std::array<std::string_view, 9> kWrittenBackColumns{
+    "retry_count",    "next_retry_time", "locked_by", "lock_until", "last_publish_time",
+    "published_time", "fail_reason",     "version",   "update_time"};
 
 /// Begins the fail_reason of an event whose row can't even be marked as failed. That row still says "pending".
-inline constexpr std::string_view kRefusesAll = "the table refuses every change of the row: ";
+inline constexpr std::string_view kRowRefusesUpdatesPrefix = "the table refuses every change of the row: ";
 
-inline constexpr std::size_t kKeptChars = 255;  ///< of a text in a server's delivery table
+inline constexpr std::size_t kMaxDeliveryTextChars = 255;  ///< of a text in a server's delivery table
 
 /// Texts that every event has.
-inline constexpr std::array<std::string_view, 6> kNeededTexts{"event_no",   "aggregate_type", "aggregate_id",
-                                                              "event_type", "event_source",   "publish_channel"};
+inline constexpr std::array<std::string_view, 6> kRequiredTextFields{"event_no",   "aggregate_type", "aggregate_id",
+                                                                     "event_type", "event_source",   "publish_channel"};
 
 template <class Items, class Item>
 [[nodiscard]] bool is_among(const Items& items, const Item& item) {
   return std::find(items.begin(), items.end(), item) != items.end();
 }
 
-[[nodiscard]] inline bool is_needed(std::string_view name) { return is_among(kNeededTexts, name); }
+[[nodiscard]] inline bool is_required_field(std::string_view name) { return is_among(kRequiredTextFields, name); }
 
 [[nodiscard]] inline bool contains(std::string_view text, std::string_view part) {
   return text.find(part) != std::string_view::npos;
 }
 
-[[nodiscard]] inline bool is_time(std::string_view name) { return is_among(kTimes, name); }
+[[nodiscard]] inline bool is_time_field(std::string_view name) { return is_among(kTimeColumns, name); }
 
 [[nodiscard]] inline bool has_time_in_json(const TableModel& model) {
-  return std::any_of(model.paths.begin(), model.paths.end(), [](const auto& one) { return is_time(one.first); });
+  return std::any_of(model.paths.begin(), model.paths.end(), [](const auto& one) { return is_time_field(one.first); });
 }
 
-/// Returns the name under which spelt_as_in() lists the column that has a field within its JSON. Nothing then takes
-/// that column for the field's own, to write it or to index it.
-[[nodiscard]] inline std::string within(std::string_view field) { return "within " + std::string(field); }
+/// Returns the name under which with_actual_column_names() lists the column that has a field within its JSON. Nothing
+/// then takes that column for the field's own, to write it or to index it.
+[[nodiscard]] inline std::string json_container_key(std::string_view field) { return "within " + std::string(field); }
 
-[[nodiscard]] inline bool is_number(std::string_view name) {
+[[nodiscard]] inline bool is_integer_field(std::string_view name) {
   constexpr std::array<std::string_view, 5> numbers{"event_version", "retry_count", "max_retry_count", "version",
                                                     "deleted"};
   return is_among(numbers, name);
 }
 
 /// Returns the path as an SQL literal for the JSON functions of MySQL and SQLite.
-[[nodiscard]] inline std::string path_literal(const detail::JsonPath& path) {
+[[nodiscard]] inline std::string json_path_sql_literal(const detail::JsonPath& path) {
   std::string text = "'$";
   for (const detail::JsonStep& step : path) text += step.is_index ? "[" + step.name + "]" : ".\"" + step.name + "\"";
   return text + "'";
 }
 
 /// Replaces each character that would need quotes in an SQL identifier by an underscore.
-[[nodiscard]] inline std::string identifier_of(std::string text) {
+[[nodiscard]] inline std::string to_unquoted_identifier(std::string text) {
   const auto needs_quotes = [](unsigned char c) { return c < 0x80 && c != '$' && std::isalnum(c) == 0; };
   std::replace_if(text.begin(), text.end(), needs_quotes, '_');
   return text;
 }
 
 /// Returns whether the SQL has the name as a word, in any letter case.
-[[nodiscard]] inline bool mentions(std::string sql, std::string name) {
+[[nodiscard]] inline bool sql_mentions_name(std::string sql, std::string name) {
   const auto lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
   for (std::string* text : {&sql, &name}) std::transform(text->begin(), text->end(), text->begin(), lower);
-  return contains("_" + identifier_of(sql) + "_", "_" + identifier_of(name) + "_");
+  return contains("_" + to_unquoted_identifier(sql) + "_", "_" + to_unquoted_identifier(name) + "_");
 }
 
 /// The FNV-1a of 32 bits. Its values are stored, so it must never change.
@@ -107,7 +107,7 @@ template <class Items, class Item>
 }
 
 /// Returns a hash of the text as eight hexadecimal digits, for use in the names of tables, triggers and notes.
-[[nodiscard]] inline std::string tag_of(std::string_view text) {
+[[nodiscard]] inline std::string short_hash_of(std::string_view text) {
   std::string tag;
   for (std::uint32_t hash = hash_of_text(text); tag.size() < 8; hash >>= 4U) tag += "0123456789abcdef"[hash & 15U];
   return tag;

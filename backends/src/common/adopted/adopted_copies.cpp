@@ -9,7 +9,7 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::size_t kMostCaughtUp = 50'000;
+constexpr std::size_t kMaxRowsPerCatchUp = 50'000;
 /// The error that a writer gets if its row can't be copied. MySQL allows 128 characters, and quotes are not escaped.
 constexpr const char* kCopyFailedMessage =
     "Waybill cannot keep this event, because a column that it maps has changed: correct the mapping, and run waybill "
@@ -24,33 +24,34 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
       original_(std::move(original)),
       table_(copies_table_name(model_.delivery_table)),
       key_(key_of(original_, model_)),
-      copied_(key_) {
+      copied_columns_(key_) {
   for (const auto& [ours, theirs] : model_.columns)
-    if (!is_among(copied_, theirs)) copied_.push_back(theirs);
-  describe();
+    if (!is_among(copied_columns_, theirs)) copied_columns_.push_back(theirs);
+  build_sql_fragments();
   triggers_sql_ = render("copy_triggers");
 }
 
-void RowCopies::describe() {
+void RowCopies::build_sql_fragments() {
   facts_ = read_facts(statements_, table_);
   for (Column& copy : facts_.columns)
-    if (const Column* original = original_.column(copy.name)) copy.copies_integers = holds_integers(*original);
+    if (const Column* original = original_.column(copy.name))
+      copy.is_copy_of_integer_column = holds_integers(*original);
   std::vector<std::string> order = key_;
   if (!model_.order.empty()) order.insert(order.begin(), model_.order);
   std::vector<std::string> values;
   std::vector<std::string> links;
   std::vector<std::string> back_links;
-  std::vector<std::string> indexed;
+  std::vector<std::string> index_column_sql;
   std::string definitions;
-  for (const std::string& name : copied_) {
+  for (const std::string& name : copied_columns_) {
     const Column& original = *original_.column(name);
-    const Column copy = copy_named(name);
-    definitions += dialect_.quoted(name) + " " + wanted_copy(original).definition + ",\n    ";
+    const Column copy = copy_column_named(name);
+    definitions += dialect_.quoted(name) + " " + desired_copy_column(original).definition + ",\n    ";
     values.push_back(dialect_.as_copy_column_value(dialect_.in_row(original), copy));
     if (values.size() > key_.size()) continue;
     links.push_back("c." + dialect_.quoted(name) + " = " + values.back());
     back_links.push_back(dialect_.matches_copy_condition(original, copy));
-    indexed.push_back(dialect_.indexed(copy));
+    index_column_sql.push_back(dialect_.index_column_sql(copy));
   }
   const auto number = model_.columns.find("event_no");
   const bool finds_number = number != model_.columns.end() && number->second != key_.front();
@@ -58,58 +59,63 @@ void RowCopies::describe() {
   if (finds_number) {
     const std::string theirs = dialect_.in_row(*original_.column(number->second));
     links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " +
-                    dialect_.as_copy_column_value(theirs, copy_named(number->second)) + ", 1 = 1)");
+                    dialect_.as_copy_column_value(theirs, copy_column_named(number->second)) + ", 1 = 1)");
     back_links.push_back(links.back());
   }
-  parts_ = {
+  sql_fragments_ = {
       {"copy", table_},
       {"original", dialect_.quoted_table(original_.name)},
       {"definitions", definitions},
-      {"copied", each_of(copied_, "{name}")},
+      {"copied", join_formatted_columns(copied_columns_, "{name}")},
       {"copied_values", list_of(values)},
-      {"keys", each_of(key_, "t.{name}")},
-      {"keys_downwards", each_of(key_, "t.{name} DESC")},
-      {"indexed_key", list_of(indexed)},
-      {"copy_key", each_of(key_, "{name}")},
-      {"copy_key_values", each_of(key_, "c.{name}")},
+      {"keys", join_formatted_columns(key_, "t.{name}")},
+      {"keys_downwards", join_formatted_columns(key_, "t.{name} DESC")},
+      {"indexed_key", list_of(index_column_sql)},
+      {"copy_key", join_formatted_columns(key_, "{name}")},
+      {"copy_key_values", join_formatted_columns(key_, "c.{name}")},
       {"copy_of", list_of(links, " AND ")},
       {"original_of", list_of(back_links, " AND ")},
-      {"newer_copy", each_of(key_, "newer.{name} = c.{name}", " AND ")},
-      {"copy_order", each_of(order, "t.{name}")},
-      {"filter", model_.filter.empty() ? "1 = 1" : "(" + dialect_.filter_on(original_, model_.filter) + ")"},
+      {"newer_copy", join_formatted_columns(key_, "newer.{name} = c.{name}", " AND ")},
+      {"copy_order", join_formatted_columns(order, "t.{name}")},
+      {"filter",
+       model_.filter.empty() ? "1 = 1" : "(" + dialect_.normalized_filter_sql(original_, model_.filter) + ")"},
   };
-  parts_["number_index"] =
-      finds_number ? render("copy_number_index", {{"number", dialect_.indexed(copy_named(number->second))}}) : "";
-  describe_trigger();
+  sql_fragments_["number_index"] =
+      finds_number
+          ? render("copy_number_index", {{"number", dialect_.index_column_sql(copy_column_named(number->second))}})
+          : "";
+  build_trigger_fragments();
 }
 
-void RowCopies::describe_trigger() {
+void RowCopies::build_trigger_fragments() {
   const char* const statement = model_.filter.empty() ? "copy_new_row" : "copy_new_row_if";
-  Names names{{"copied_values", each_of(copied_, "t.{name}")},
-              {"new_values", each_of(copied_, "NEW.{name}")},
-              {"is_new", each_of(key_, "t.{name} = NEW.{name}", " AND ")}};
-  parts_["trigger"] = table_ + "_" + tag_of(render(statement, names));
+  Names names{{"copied_values", join_formatted_columns(copied_columns_, "t.{name}")},
+              {"new_values", join_formatted_columns(copied_columns_, "NEW.{name}")},
+              {"is_new", join_formatted_columns(key_, "t.{name} = NEW.{name}", " AND ")}};
+  sql_fragments_["trigger"] = table_ + "_" + short_hash_of(render(statement, names));
   // A trigger that read its row from the table would fail every INSERT once the table has another name.
   if (!dialect_.traits().triggers_follow_renames) {
-    std::vector<std::string> needed = copied_;
+    std::vector<std::string> needed = copied_columns_;
     for (const Column& column : original_.columns)
-      if (!is_among(copied_, column.name) && mentions(model_.filter, column.name)) needed.push_back(column.name);
-    names["original"] = "(SELECT " + each_of(needed, "NEW.{name} AS {name}") + ")";
+      if (!is_among(copied_columns_, column.name) && sql_mentions_name(model_.filter, column.name))
+        needed.push_back(column.name);
+    names["original"] = "(SELECT " + join_formatted_columns(needed, "NEW.{name} AS {name}") + ")";
     names["is_new"] = "1 = 1";
   }
-  parts_["copying"] = render(statement, names);
-  parts_["variables"] = each_of(copied_, "waybill_row.{name}");
-  parts_["lacks_replicated_rows"] = render("copy_lacks_replicated_rows");
-  parts_["cure"] = kCopyFailedMessage;
+  sql_fragments_["copying"] = render(statement, names);
+  sql_fragments_["variables"] = join_formatted_columns(copied_columns_, "waybill_row.{name}");
+  sql_fragments_["lacks_replicated_rows"] = render("copy_lacks_replicated_rows");
+  sql_fragments_["cure"] = kCopyFailedMessage;
 }
 
 // The result is empty if the dialect has no such text.
 std::string RowCopies::render(std::string_view name, Names more) const {
-  more.insert(parts_.begin(), parts_.end());
+  more.insert(sql_fragments_.begin(), sql_fragments_.end());
   return replaced(statements_.driver().text(name), more);
 }
 
-std::string RowCopies::each_of(const std::vector<std::string>& names, const char* form, const char* separator) const {
+std::string RowCopies::join_formatted_columns(const std::vector<std::string>& names, const char* form,
+                                              const char* separator) const {
   std::vector<std::string> parts;
   parts.reserve(names.size());
   for (const std::string& name : names) parts.push_back(replaced(form, {{"name", dialect_.quoted(name)}}));
@@ -119,34 +125,35 @@ std::string RowCopies::each_of(const std::vector<std::string>& names, const char
 bool RowCopies::is_used_in_calculations(const Column& original) const {
   return std::any_of(model_.columns.begin(), model_.columns.end(), [&](const auto& one) {
     const auto& [field, name] = one;
-    return name == original.name && (is_time(field) || (is_number(field) && field != "event_version"));
+    return name == original.name && (is_time_field(field) || (is_integer_field(field) && field != "event_version"));
   });
 }
 
-RowCopies::Column RowCopies::copy_named(const std::string& name) const {
+RowCopies::Column RowCopies::copy_column_named(const std::string& name) const {
   const Column* there = facts_.column(name);
-  return there != nullptr ? *there : wanted_copy(*original_.column(name));
+  return there != nullptr ? *there : desired_copy_column(*original_.column(name));
 }
 
 // Earlier releases gave a copy the type of its original. Changing that rewrites the table while writers wait, so it
 // stays for as long as it serves.
-bool RowCopies::has_outgrown_copy(const Column& original) const {
+bool RowCopies::is_copy_column_too_narrow(const Column& original) const {
   const Column* copy = facts_.column(original.name);
   if (copy == nullptr || !dialect_.traits().enforces_types) return false;
   const auto has_type_of = [&](const Column& other) {
     return copy->type == other.type || copy->type.starts_with(other.type + "(");  // MariaDB says bigint(20).
   };
-  if (has_type_of(wanted_copy(original))) return false;
+  if (has_type_of(desired_copy_column(original))) return false;
   if (copy->definition == original.definition && copy->collation == original.collation) return false;
   if (is_used_in_calculations(original)) return true;
-  if (has_type_of(dialect_.copy_of({}, false))) return dialect_.may_hold_bytes(original);  // The copy is a text.
-  const bool takes_any_bytes = dialect_.may_hold_bytes(*copy) && has_type_of(dialect_.copy_of(*copy, false));
-  return !takes_any_bytes && !has_type_of(dialect_.copy_of(original, true));
+  if (has_type_of(dialect_.copy_column_for({}, false)))
+    return dialect_.may_hold_bytes(original);  // The copy is a text.
+  const bool takes_any_bytes = dialect_.may_hold_bytes(*copy) && has_type_of(dialect_.copy_column_for(*copy, false));
+  return !takes_any_bytes && !has_type_of(dialect_.copy_column_for(original, true));
 }
 
 TableModel RowCopies::model() const {
   TableModel model = model_;
-  const bool has_times = std::any_of(kTimes.begin(), kTimes.end(),
+  const bool has_times = std::any_of(kTimeColumns.begin(), kTimeColumns.end(),
                                      [&](std::string_view name) { return model.columns.contains(std::string(name)); });
   if (!has_times && !has_time_in_json(model)) model.time_zone = "+00:00";
   if (model.time_zone == "+00:00") model.columns.emplace("create_time", "waybill_created");
@@ -160,7 +167,7 @@ TableModel RowCopies::model() const {
   return model;
 }
 
-std::string RowCopies::copy_all(bool as_delivered) const {
+std::string RowCopies::copy_all_rows_sql(bool as_delivered) const {
   return render("copy_rows", {{"status", as_delivered ? "2" : "0"}, {"limit", ""}});
 }
 
@@ -168,25 +175,26 @@ std::vector<RowCopies::Trigger> RowCopies::triggers() {
   std::vector<Trigger> found = rows_of(statements_.get(triggers_sql_).add(original_.name), [](const Statement& row) {
     return Trigger{std::string(row.text(0)), row.integer(1) != 0, row.integer(2) != 0};
   });
-  const std::size_t size = parts_.at("trigger").size();
+  const std::size_t size = sql_fragments_.at("trigger").size();
   std::erase_if(found,
                 [&](const Trigger& one) { return one.name.size() != size || !one.name.starts_with(table_ + "_"); });
   return found;
 }
 
-bool RowCopies::is_copying(const std::vector<Trigger>& all) const {
+bool RowCopies::has_active_copy_trigger(const std::vector<Trigger>& all) const {
   return std::any_of(all.begin(), all.end(),
-                     [&](const Trigger& one) { return one.runs && one.name == parts_.at("trigger"); });
+                     [&](const Trigger& one) { return one.is_enabled && one.name == sql_fragments_.at("trigger"); });
 }
 
-void RowCopies::require_current() {
+void RowCopies::require_current_trigger() {
   const std::vector<Trigger> all = triggers();
-  if (!is_copying(all) && std::any_of(all.begin(), all.end(), [](const Trigger& one) { return one.runs; }))
+  if (!has_active_copy_trigger(all) &&
+      std::any_of(all.begin(), all.end(), [](const Trigger& one) { return one.is_enabled; }))
     refuse_table(model_, "its rows are copied by a trigger for another mapping or filter; renew it with `waybill init`",
                  SchemaFault::outdated);
 }
 
-Finding RowCopies::missing_trigger() const {
+Finding RowCopies::missing_trigger_finding() const {
   return {Finding::Level::warning, "trigger",
           "table '" + original_.name +
               "' has no trigger that copies its rows, so each search for new rows reads the whole "
@@ -195,59 +203,60 @@ Finding RowCopies::missing_trigger() const {
 }
 
 Finding RowCopies::finding(std::int64_t among) {
-  if (!is_copying(triggers())) return missing_trigger();
+  if (!has_active_copy_trigger(triggers())) return missing_trigger_finding();
   // Both tables may have changed since this connection was opened.
   const TableFacts now = read_facts(statements_, original_.name);
-  RowCopies current(statements_, spelt_as_in(now, model_), now);
-  for (const std::string& name : current.copied_)
-    if (current.has_outgrown_copy(*now.column(name)))
+  RowCopies current(statements_, with_actual_column_names(now, model_), now);
+  for (const std::string& name : current.copied_columns_)
+    if (current.is_copy_column_too_narrow(*now.column(name)))
       return {Finding::Level::warning, "trigger",
               "column " + name + " of table '" + now.name + "' is " + now.column(name)->definition +
-                  ", but its copy in " + table_ + " is " + current.copy_named(name).definition +
+                  ", but its copy in " + table_ + " is " + current.copy_column_named(name).definition +
                   ": an INSERT whose value does not fit the copy fails",
               "run `waybill init`, which alters the copy"};
   const auto count = statements_.prepare(current.render("copy_missed_rows"));
   const std::int64_t missed = first_integer(count->add(among)).value_or(0);
-  if (missed == 0) return {Finding::Level::ok, "trigger", parts_.at("trigger") + " copies new rows to " + table_, {}};
+  if (missed == 0)
+    return {Finding::Level::ok, "trigger", sql_fragments_.at("trigger") + " copies new rows to " + table_, {}};
   return {Finding::Level::warning, "trigger",
           "table '" + now.name +
               "' has rows that are not delivered, because its trigger did not run for them (at least " +
               std::to_string(missed) + "); replication and imports can bypass triggers",
           "run `waybill init`, which copies them; for rows that keep coming that way, drop the trigger " +
-              parts_.at("trigger") + ", and relays compare the tables"};
+              sql_fragments_.at("trigger") + ", and relays compare the tables"};
 }
 
-void RowCopies::catch_up() {
+void RowCopies::copy_rows_unless_triggered() {
   if (const auto now = std::chrono::steady_clock::now(); now >= next_trigger_check_) {
-    had_copy_trigger_ = is_copying(triggers());
+    had_copy_trigger_ = has_active_copy_trigger(triggers());
     next_trigger_check_ = now + dialect_.traits().trigger_check_interval;
   }
   if (had_copy_trigger_) return;
   if (catch_up_sql_.empty())
-    catch_up_sql_ = render("copy_rows", {{"status", "0"}, {"limit", " LIMIT " + std::to_string(kMostCaughtUp)}});
+    catch_up_sql_ = render("copy_rows", {{"status", "0"}, {"limit", " LIMIT " + std::to_string(kMaxRowsPerCatchUp)}});
   statements_.get(catch_up_sql_).run();
 }
 
 std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_t> ids) {
   std::set<std::int64_t> locked;
   if (statements_.driver().text("copy_with_original").empty()) return locked;  // The database has no row locks.
-  if (with_original_sql_.empty()) {
-    with_original_sql_ = render("copy_with_original", {{"locking", ""}});
-    lockable_sql_ = render("copy_with_original", {{"locking", " FOR UPDATE SKIP LOCKED"}});
+  if (select_with_original_sql_.empty()) {
+    select_with_original_sql_ = render("copy_with_original", {{"locking", ""}});
+    lock_originals_sql_ = render("copy_with_original", {{"locking", " FOR UPDATE SKIP LOCKED"}});
   }
   in_parts(ids, [&](std::span<const std::int64_t> part) {
     const auto among = [&](const std::string& text) {
       return integers(statements_.get_list(text, part.size()).add_list(part));
     };
-    for (const std::int64_t id : among(with_original_sql_)) locked.insert(id);
-    for (const std::int64_t id : among(lockable_sql_)) locked.erase(id);
+    for (const std::int64_t id : among(select_with_original_sql_)) locked.insert(id);
+    for (const std::int64_t id : among(lock_originals_sql_)) locked.erase(id);
   });
   return locked;
 }
 
 void RowCopies::remove_originals(std::span<const std::int64_t> ids) {
   if (remove_sql_.empty()) remove_sql_ = render("copy_remove_originals");
-  statements_.run_for(remove_sql_, ids);
+  statements_.run_for_ids(remove_sql_, ids);
 }
 
 }  // namespace waybill::backends

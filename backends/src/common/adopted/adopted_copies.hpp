@@ -42,17 +42,17 @@ class RowCopies {
   /// Returns the statements that do what create() does in a database without the table and the trigger.
   [[nodiscard]] std::vector<std::string> script() const;
   /// Return the name and the text of the note that records which field each copied column serves.
-  [[nodiscard]] std::string fields_note() const;
-  [[nodiscard]] std::string fields_text() const;
+  [[nodiscard]] std::string field_map_entry_name() const;
+  [[nodiscard]] std::string field_map_entry_text() const;
   /// Throws StorageError `schema` when the trigger was made for another mapping or filter.
-  void require_current();
+  void require_current_trigger();
   /// Returns whether the user's table has a trigger for this table of copies, of whatever mapping.
   [[nodiscard]] bool has_any_trigger() { return !triggers().empty(); }
 
   /// Tells whether new rows get their copies, judged by the `among` rows with the highest keys.
   [[nodiscard]] Finding finding(std::int64_t among);
   /// Copies new rows unless the trigger exists. Call it in a transaction, on one connection at a time.
-  void catch_up();
+  void copy_rows_unless_triggered();
   /// Locks the originals of these copies without waiting, and returns the copies whose originals others have locked.
   [[nodiscard]] std::set<std::int64_t> try_lock_originals(std::span<const std::int64_t> ids);
   /// Deletes the originals before their copies are deleted, since a row without a copy would be delivered again.
@@ -62,31 +62,31 @@ class RowCopies {
   using Column = TableFacts::Column;
   struct Trigger {
     std::string name;
-    bool runs{false};  ///< The trigger is enabled for those who write the table.
+    bool is_enabled{false};  ///< The trigger is enabled for those who write the table.
     bool is_up_to_date{false};
   };
 
   /// Reads the table of copies, and derives the parts of the SQL from both tables.
-  void describe();
-  void describe_trigger();
+  void build_sql_fragments();
+  void build_trigger_fragments();
   [[nodiscard]] std::string render(std::string_view name, Names more = {}) const;
-  [[nodiscard]] std::string each_of(const std::vector<std::string>& names, const char* form,
-                                    const char* separator = ", ") const;
-  [[nodiscard]] std::string copy_all(bool as_delivered) const;
+  [[nodiscard]] std::string join_formatted_columns(const std::vector<std::string>& names, const char* form,
+                                                   const char* separator = ", ") const;
+  [[nodiscard]] std::string copy_all_rows_sql(bool as_delivered) const;
   [[nodiscard]] bool is_used_in_calculations(const Column& original) const;
   /// Returns the column's copy as a new table gets it.
-  [[nodiscard]] Column wanted_copy(const Column& original) const {
-    return dialect_.copy_of(original, is_used_in_calculations(original));
+  [[nodiscard]] Column desired_copy_column(const Column& original) const {
+    return dialect_.copy_column_for(original, is_used_in_calculations(original));
   }
   /// Returns the column's copy as it is, or as it will be created.
-  [[nodiscard]] Column copy_named(const std::string& name) const;
+  [[nodiscard]] Column copy_column_named(const std::string& name) const;
   /// Returns whether the column's copy is there, and can't hold all its values.
-  [[nodiscard]] bool has_outgrown_copy(const Column& original) const;
+  [[nodiscard]] bool is_copy_column_too_narrow(const Column& original) const;
   /// Returns the triggers that `init` created on the user's table for this table of copies.
   [[nodiscard]] std::vector<Trigger> triggers();
   /// Returns whether the trigger for the present mapping and filter is among them, and runs.
-  [[nodiscard]] bool is_copying(const std::vector<Trigger>& all) const;
-  [[nodiscard]] Finding missing_trigger() const;
+  [[nodiscard]] bool has_active_copy_trigger(const std::vector<Trigger>& all) const;
+  [[nodiscard]] Finding missing_trigger_finding() const;
 
   // The steps of create(): adopted_copies_init.cpp.
   void execute(const std::string& sql, const std::string& doing);
@@ -100,11 +100,11 @@ class RowCopies {
   [[nodiscard]] bool has_unfinished_values(const std::string& column);
   /// Both throw StorageError `schema` if unfinished events could lose their values.
   [[nodiscard]] std::vector<MovedField> moved_fields();
-  [[nodiscard]] std::vector<MovedField> unrecorded_moves();
+  [[nodiscard]] std::vector<MovedField> infer_moved_fields();
   /// Returns the columns that it has added or renamed.
   [[nodiscard]] std::vector<std::string> add_or_rename_columns(const std::vector<MovedField>& moves,
                                                                const LogSink& log);
-  void carry_over(const MovedField& move);
+  void copy_moved_field_values(const MovedField& move);
   /// Returns the columns that it has changed.
   [[nodiscard]] std::vector<std::string> widen_columns(const LogSink& log);
   /// Returns whether it has created the trigger.
@@ -117,13 +117,13 @@ class RowCopies {
   std::string table_;
   TableFacts facts_;
   std::vector<std::string> key_;
-  std::vector<std::string> copied_;  ///< The key's columns, followed by the other mapped ones.
-  Names parts_;
+  std::vector<std::string> copied_columns_;  ///< The key's columns, followed by the other mapped ones.
+  Names sql_fragments_;
   std::string triggers_sql_;
   std::string catch_up_sql_;
   std::string remove_sql_;
-  std::string with_original_sql_;
-  std::string lockable_sql_;
+  std::string select_with_original_sql_;
+  std::string lock_originals_sql_;
   bool had_copy_trigger_{false};
   std::chrono::steady_clock::time_point next_trigger_check_{};
 };

@@ -16,9 +16,9 @@ void log_if_set(const LogSink& log, LogLevel level, const std::string& text) {
 // Existing rows are copied before the trigger is created, so that they come first and no writer waits for them. The
 // trigger does not explain its errors here, since tools that run scripts would split its body at each semicolon.
 std::vector<std::string> RowCopies::script() const {
-  std::vector<std::string> statements{render("create_copy_table"),    copy_all(model_.skip_existing),
+  std::vector<std::string> statements{render("create_copy_table"),    copy_all_rows_sql(model_.skip_existing),
                                       render("create_copy_function"), render("drop_stray_trigger"),
-                                      render("create_copy_trigger"),  copy_all(false)};
+                                      render("create_copy_trigger"),  copy_all_rows_sql(false)};
   std::erase(statements, "");
   return statements;
 }
@@ -42,24 +42,25 @@ void RowCopies::create(bool is_first, const LogSink& log) {
                      "' will be delivered; if they were sent already, `waybill cancel --status pending` gives them up");
   }
   const std::string doing = "copy the rows of '" + original_.name + "'";
-  execute(copy_all(is_first && model_.skip_existing), doing);
-  if (renew_trigger(!changed.empty(), log)) execute(copy_all(false), doing);
+  execute(copy_all_rows_sql(is_first && model_.skip_existing), doing);
+  if (renew_trigger(!changed.empty(), log)) execute(copy_all_rows_sql(false), doing);
   for (const MovedField& move : moves)
     if (!is_among(changed, move.to)) changed.push_back(move.to);
   for (const std::string& name : changed) {
-    const std::string value = dialect_.as_copy_column_value(dialect_.in_row(*original_.column(name)), copy_named(name));
+    const std::string value =
+        dialect_.as_copy_column_value(dialect_.in_row(*original_.column(name)), copy_column_named(name));
     execute(render("copy_fill_column", {{"column", dialect_.quoted(name)}, {"value", value}}), doing);
   }
-  for (const MovedField& move : moves) carry_over(move);
-  notes::kCopiedFields.with_name(fields_note()).write(statements_, fields_text());
+  for (const MovedField& move : moves) copy_moved_field_values(move);
+  notes::kCopiedFields.with_name(field_map_entry_name()).write(statements_, field_map_entry_text());
 }
 
-std::string RowCopies::fields_note() const {
+std::string RowCopies::field_map_entry_name() const {
   return statements_.driver().kept_name(notes::named(notes::kCopiedFields, table_));
 }
 
 std::map<std::string, std::string> RowCopies::columns_by_field() const {
-  const std::string prefix = within("");
+  const std::string prefix = json_container_key("");
   std::map<std::string, std::string> columns;
   for (const auto& [field, column] : model_.columns)
     columns[field.substr(field.starts_with(prefix) ? prefix.size() : 0)] = column;
@@ -67,14 +68,14 @@ std::map<std::string, std::string> RowCopies::columns_by_field() const {
   return columns;
 }
 
-std::string RowCopies::fields_text() const {
+std::string RowCopies::field_map_entry_text() const {
   std::vector<std::string> lines;
   for (const auto& [field, column] : columns_by_field()) lines.push_back(field + "\t" + column);
   return list_of(lines, "\n");
 }
 
 std::vector<std::string> RowCopies::lacking_columns() const {
-  std::vector<std::string> lacking = copied_;
+  std::vector<std::string> lacking = copied_columns_;
   std::erase_if(lacking, [&](const std::string& name) { return facts_.column(name) != nullptr; });
   return lacking;
 }
@@ -87,8 +88,8 @@ bool RowCopies::has_unfinished_values(const std::string& column) {
 
 // The originals of unfinished copies may be gone, so a field must keep its values when its column changes.
 std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
-  const std::optional<std::string> note = notes::kCopiedFields.with_name(fields_note()).find(statements_);
-  if (!note) return unrecorded_moves();
+  const std::optional<std::string> note = notes::kCopiedFields.with_name(field_map_entry_name()).find(statements_);
+  if (!note) return infer_moved_fields();
   const std::map<std::string, std::string> now = columns_by_field();
   std::vector<MovedField> moves;
   for (const std::string& line : split_at(*note, "\n")) {
@@ -106,7 +107,7 @@ std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
         has_unfinished_values(move.to))
       refuse_table(model_, "its column " + move.from + " now has the name " + move.to +
                                ", which another mapped column had. Nothing was changed; rename those columns in " +
-                               table_ + " as in your table, delete the note '" + fields_note() +
+                               table_ + " as in your table, delete the note '" + field_map_entry_name() +
                                "' from waybill_note, and run `waybill init` again");
   }
   return moves;
@@ -114,7 +115,7 @@ std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
 
 // Earlier releases kept no record. There a rename shows as a column that the user's table has lost, beside one that
 // the copies lack. Both lists are in the order of the mapping's fields.
-std::vector<RowCopies::MovedField> RowCopies::unrecorded_moves() {
+std::vector<RowCopies::MovedField> RowCopies::infer_moved_fields() {
   const std::vector<std::string> lacking = lacking_columns();
   std::vector<std::string> lost;
   for (const Column& copy : facts_.columns)
@@ -142,7 +143,7 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
              std::none_of(moves.begin(), moves.end(), parts);
     });
     if (renamed == moves.end()) {
-      execute("ALTER TABLE " + table_ + " ADD " + dialect_.quoted(name) + " " + copy_named(name).definition,
+      execute("ALTER TABLE " + table_ + " ADD " + dialect_.quoted(name) + " " + copy_column_named(name).definition,
               "add a column to " + table_);
       continue;
     }
@@ -151,14 +152,14 @@ std::vector<std::string> RowCopies::add_or_rename_columns(const std::vector<Move
         "rename a column of " + table_);
     log_if_set(log, LogLevel::info, "renamed the column " + renamed->from + " of " + table_ + " to " + name);
   }
-  if (!lacking.empty()) describe();
+  if (!lacking.empty()) build_sql_fragments();
   return lacking;
 }
 
 // A field that has moved to another column keeps its old value in the unfinished copies that have got no new one.
-void RowCopies::carry_over(const MovedField& move) {
+void RowCopies::copy_moved_field_values(const MovedField& move) {
   const Column* from = facts_.column(move.from);
-  const Column to = copy_named(move.to);
+  const Column to = copy_column_named(move.to);
   if (from == nullptr || holds_times(*from) != holds_times(to)) return;
   const std::string old_value = dialect_.quoted(from->name);
   const std::string column = dialect_.quoted(to.name);
@@ -170,43 +171,45 @@ void RowCopies::carry_over(const MovedField& move) {
 }
 
 std::vector<std::string> RowCopies::widen_columns(const LogSink& log) {
-  std::vector<std::string> outgrown = copied_;
-  std::erase_if(outgrown, [&](const std::string& name) { return !has_outgrown_copy(*original_.column(name)); });
+  std::vector<std::string> outgrown = copied_columns_;
+  std::erase_if(outgrown, [&](const std::string& name) { return !is_copy_column_too_narrow(*original_.column(name)); });
   for (const std::string& name : outgrown) {
     const std::string column = dialect_.quoted(name);
     const std::string doing = "change the type of a column of " + table_;
-    const Column wanted = wanted_copy(*original_.column(name));
+    const Column wanted = desired_copy_column(*original_.column(name));
     // No time converts to a count of unknown unit, nor back. Those values are read again from the originals.
-    if (holds_times(wanted) != holds_times(copy_named(name)) && wanted.type != dialect_.copy_of({}, false).type)
+    if (holds_times(wanted) != holds_times(copy_column_named(name)) &&
+        wanted.type != dialect_.copy_column_for({}, false).type)
       execute("UPDATE " + table_ + " SET " + column + " = NULL", doing);
-    const auto indexed = [&](const std::string& one) {
-      return dialect_.indexed(one == name ? wanted : copy_named(one));
+    const auto index_column_sql = [&](const std::string& one) {
+      return dialect_.index_column_sql(one == name ? wanted : copy_column_named(one));
     };
     std::vector<std::string> key;
-    std::transform(key_.begin(), key_.end(), std::back_inserter(key), indexed);
+    std::transform(key_.begin(), key_.end(), std::back_inserter(key), index_column_sql);
     const bool is_indexed_number = std::any_of(facts_.indexes.begin(), facts_.indexes.end(), [&](const auto& index) {
       return index.name == "idx_number" && index.columns == std::vector{name};
     });
-    execute(render("copy_change_column",
-                   {{"column", column},
-                    {"type", wanted.definition},
-                    {"converted", dialect_.as_copy_column_value(dialect_.text_of(column), wanted)},
-                    {"indexed_key", list_of(key)},
-                    {"changed_number_index",
-                     is_indexed_number ? render("copy_number_index_changed", {{"number", indexed(name)}}) : ""}}),
-            doing);
+    execute(
+        render("copy_change_column",
+               {{"column", column},
+                {"type", wanted.definition},
+                {"converted", dialect_.as_copy_column_value(dialect_.text_of(column), wanted)},
+                {"indexed_key", list_of(key)},
+                {"changed_number_index",
+                 is_indexed_number ? render("copy_number_index_changed", {{"number", index_column_sql(name)}}) : ""}}),
+        doing);
     log_if_set(log, LogLevel::info, "changed the column " + name + " of " + table_ + " to " + wanted.type);
-    describe();
+    build_sql_fragments();
   }
   return outgrown;
 }
 
 // The old trigger is dropped last: a row may be copied twice meanwhile, but none is missed.
 bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
-  const std::string name = parts_.at("trigger");
+  const std::string name = sql_fragments_.at("trigger");
   std::vector<Trigger> old = triggers();
   const auto ours = std::find_if(old.begin(), old.end(), [&](const Trigger& one) { return one.name == name; });
-  const bool is_missing = ours == old.end() || !ours->runs;
+  const bool is_missing = ours == old.end() || !ours->is_enabled;
   try {
     if (is_missing || columns_changed || !ours->is_up_to_date)
       execute(render("create_copy_function"), is_missing ? "create a trigger" : "renew the function of a trigger");
@@ -221,7 +224,7 @@ bool RowCopies::renew_trigger(bool columns_changed, const LogSink& log) {
     }
   } catch (const StorageError& error) {
     if (!dialect_.traits().triggers_need_privilege || error.code() != ErrorCode::denied) throw;
-    const Finding missing = missing_trigger();
+    const Finding missing = missing_trigger_finding();
     log_if_set(log, LogLevel::warning,
                is_missing ? missing.detail + "; " + error.what() + "; " + missing.advice
                           : std::string(error.what()) + "; run `waybill init` as the owner of the function " + name);

@@ -9,12 +9,12 @@ namespace waybill::backends {
 namespace {
 
 /// A column of the key, and the one that keeps it in the delivery table.
-struct KeyPart {
-  TableFacts::Column theirs;
-  TableFacts::Column ours;
+struct KeyColumnPair {
+  TableFacts::Column source_column;
+  TableFacts::Column delivery_column;
 };
 
-std::vector<KeyPart> differing_key_parts(Statements& statements, const AdoptedTable& table) {
+std::vector<KeyColumnPair> mismatched_key_columns(Statements& statements, const AdoptedTable& table) {
   const TableModel& model = table.model();
   if (is_message_table(model)) return {};
   std::vector<TableFacts::Column> kept = read_facts(statements, model.delivery_table).columns;
@@ -25,12 +25,12 @@ std::vector<KeyPart> differing_key_parts(Statements& statements, const AdoptedTa
                             " was created. To start anew from the rows' status, remove the table's subscriptions, "
                             "DROP TABLE " +
                             model.delivery_table + ", and run `waybill init`");
-  std::vector<KeyPart> parts;
+  std::vector<KeyColumnPair> parts;
   if (!statements.driver().dialect->traits().enforces_types) return parts;
   for (std::size_t at = 0; at < kept.size(); ++at) {
-    const TableFacts::Column& theirs = *table.facts().column(table.key()[at]);
-    if (theirs.definition != kept[at].definition || theirs.collation != kept[at].collation)
-      parts.push_back({theirs, kept[at]});
+    const TableFacts::Column& source_column = *table.facts().column(table.key()[at]);
+    if (source_column.definition != kept[at].definition || source_column.collation != kept[at].collation)
+      parts.push_back({source_column, kept[at]});
   }
   return parts;
 }
@@ -39,23 +39,28 @@ std::vector<KeyPart> differing_key_parts(Statements& statements, const AdoptedTa
 
 std::vector<Finding> delivery_key_findings(Statements& statements, const AdoptedTable& table) {
   std::vector<Finding> findings;
-  for (const auto& [theirs, ours] : differing_key_parts(statements, table))
+  for (const auto& [source_column, delivery_column] : mismatched_key_columns(statements, table))
     findings.push_back({Finding::Level::warning, "key",
-                        "column " + theirs.name + " of " + table.name() + " is " + theirs.definition +
-                            theirs.collation + ", but " + table.model().delivery_table + " keeps it as " +
-                            ours.definition + ours.collation + ": delivery stops at a key that does not fit",
+                        "column " + source_column.name + " of " + table.name() + " is " + source_column.definition +
+                            source_column.collation + ", but " + table.model().delivery_table + " keeps it as " +
+                            delivery_column.definition + delivery_column.collation +
+                            ": delivery stops at a key that does not fit",
                         "run `waybill init`, which alters " + table.model().delivery_table});
   return findings;
 }
 
-void fit_delivery_key(Statements& statements, const AdoptedTable& table, const LogSink& log) {
+void alter_delivery_key_types(Statements& statements, const AdoptedTable& table, const LogSink& log) {
   const std::string& delivery = table.model().delivery_table;
-  for (const auto& [theirs, ours] : differing_key_parts(statements, table)) {
-    const Names names{
-        {"delivery", delivery}, {"column", ours.name}, {"type", theirs.definition}, {"collation", theirs.collation}};
+  for (const auto& [source_column, delivery_column] : mismatched_key_columns(statements, table)) {
+    const Names names{{"delivery", delivery},
+                      {"column", delivery_column.name},
+                      {"type", source_column.definition},
+                      {"collation", source_column.collation}};
     statements.driver().execute(replaced(statements.text("change_delivery_key"), names),
                                 "change the type of a column of " + delivery);
-    if (log) log(LogLevel::info, "changed the column " + ours.name + " of " + delivery + " to " + theirs.definition);
+    if (log)
+      log(LogLevel::info,
+          "changed the column " + delivery_column.name + " of " + delivery + " to " + source_column.definition);
   }
 }
 

@@ -13,6 +13,6 @@ namespace waybill::backends {
 /// number of columns differs, because the events' ids would then mean something else.
 [[nodiscard]] std::vector<Finding> delivery_key_findings(Statements& statements, const AdoptedTable& table);
 /// Gives those columns the types of the key. Throws as above.
-void fit_delivery_key(Statements& statements, const AdoptedTable& table, const LogSink& log);
+void alter_delivery_key_types(Statements& statements, const AdoptedTable& table, const LogSink& log);
 
 }  // namespace waybill::backends

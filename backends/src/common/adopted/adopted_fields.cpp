@@ -12,113 +12,117 @@ namespace {
 
 /// Returns an item of a raw value (common/raw_value.hpp) for a constant text. The text is in hexadecimal, so it has no
 /// quote, and no word that a later step could mistake for a name.
-std::string fixed_item(RawItem item, std::string_view text) {
+std::string constant_raw_item(RawItemTag item, std::string_view text) {
   return static_cast<char>(item) + hex_digits_of(text) + ",";
 }
 
 /// Returns SQL for an item of that text, after the fixed items in `front`. A NULL leaves out all of them.
-std::string computed_item(const Dialect& dialect, const std::string& front, RawItem item, const std::string& text) {
-  const std::string begun = dialect.joined("'" + front + static_cast<char>(item) + "'", dialect.hex_of(text));
-  return "COALESCE(" + dialect.joined(begun, "','") + ", '')";
+std::string computed_raw_item_sql(const Dialect& dialect, const std::string& front, RawItemTag item,
+                                  const std::string& text) {
+  const std::string begun = dialect.concat_sql("'" + front + static_cast<char>(item) + "'", dialect.hex_of(text));
+  return "COALESCE(" + dialect.concat_sql(begun, "','") + ", '')";
 }
 
 }  // namespace
 
-void AdoptedTable::find_paths() {
+void AdoptedTable::resolve_json_path_fields() {
   for (const auto& [field, text] : model_.paths) {
-    if (!has(within(field))) continue;
-    const Column& whole = mapped(within(field));
+    if (!maps_field(json_container_key(field))) continue;
+    const Column& whole = mapped(json_container_key(field));
     std::vector<std::string> values;
     for (const detail::JsonPath& path : detail::parse_json_paths(text))
-      values.push_back(dialect_->text_at(whole, path));
+      values.push_back(dialect_->json_text_at_path_sql(whole, path));
     if (values.empty()) continue;
     const std::string first = (values.size() > 1 ? "COALESCE(" : "(") + list_of(values) + ")";
-    in_json_[field] = {.name = whole.name, .type = "json", .collation = {}, .computed = first};
+    json_path_fields_[field] = {.name = whole.name, .type = "json", .collation = {}, .json_value_sql = first};
   }
 }
 
-const TableFacts::Column* AdoptedTable::origin(std::string_view name) const {
-  if (const auto found = in_json_.find(name); found != in_json_.end()) return &found->second;
-  return has(name) ? &mapped(name) : nullptr;
+const TableFacts::Column* AdoptedTable::source_column_of(std::string_view name) const {
+  if (const auto found = json_path_fields_.find(name); found != json_path_fields_.end()) return &found->second;
+  return maps_field(name) ? &mapped(name) : nullptr;
 }
 
-std::string AdoptedTable::setting(std::string_view name) const {
+std::string AdoptedTable::mapped_constant(std::string_view name) const {
   const auto found = model_.constants.find(std::string(name));
   return found == model_.constants.end() ? std::string{} : found->second;
 }
 
 // A due time within JSON is never rewritten, and a failed row that still had one would count as waiting for a retry.
-std::string AdoptedTable::time_in_json(std::string_view name) const {
-  std::string time = times_->read_text(in_row(*origin(name)));
+std::string AdoptedTable::json_time_sql(std::string_view name) const {
+  std::string time = times_->read_text(in_row(*source_column_of(name)));
   if (name != "next_retry_time") return time;
-  return "CASE WHEN " + status_list({&model_.status.pending}) + " THEN " + time + " END";
+  return "CASE WHEN " + status_in_condition({&model_.status.pending}) + " THEN " + time + " END";
 }
 
-std::string AdoptedTable::content_type_item() const {
-  if (const Column* theirs = origin(detail::kContentTypeField))
-    return computed_item(*dialect_, {}, RawItem::content_type, dialect_->as_text(*theirs));
-  const std::string type = setting(detail::kContentTypeField);
-  return type.empty() ? type : "'" + fixed_item(RawItem::content_type, type) + "'";
+std::string AdoptedTable::content_type_item_sql() const {
+  if (const Column* theirs = source_column_of(detail::kContentTypeField))
+    return computed_raw_item_sql(*dialect_, {}, RawItemTag::content_type, dialect_->as_text(*theirs));
+  const std::string type = mapped_constant(detail::kContentTypeField);
+  return type.empty() ? type : "'" + constant_raw_item(RawItemTag::content_type, type) + "'";
 }
 
 /// Returns SQL for the headers that the model maps one by one, or nothing.
-std::string AdoptedTable::header_items() const {
+std::string AdoptedTable::header_items_sql() const {
   std::string items;
   const auto add = [&](std::string_view name, const std::string& text) {
-    const std::string item =
-        computed_item(*dialect_, fixed_item(RawItem::header_name, name), RawItem::header_value, text);
-    items = items.empty() ? item : dialect_->joined(items, item);
+    const std::string item = computed_raw_item_sql(*dialect_, constant_raw_item(RawItemTag::header_name, name),
+                                                   RawItemTag::header_value, text);
+    items = items.empty() ? item : dialect_->concat_sql(items, item);
   };
-  for (const std::string& field : header_fields(model_)) add(field.substr(detail::kHeaderField.size()), content(field));
-  if (setting(detail::kKeyTypeField) == "column" && has("aggregate_id")) {
+  for (const std::string& field : header_fields(model_))
+    add(field.substr(detail::kHeaderField.size()), source_field_sql(field));
+  if (mapped_constant(detail::kKeyTypeField) == "column" && maps_field("aggregate_id")) {
     const Column& key = mapped("aggregate_id");
     const std::string is_integer =
-        key.copies_integers ? in_row(key) + " IS NOT NULL" : dialect_->stored_integer_condition(key);
+        key.is_copy_of_integer_column ? in_row(key) + " IS NOT NULL" : dialect_->stored_integer_condition(key);
     if (!is_integer.empty()) add(detail::kKeyTypeHeader, "CASE WHEN " + is_integer + " THEN 'number' END");
   }
   return items;
 }
 
-std::string AdoptedTable::raw(std::string_view name) const {
+std::string AdoptedTable::raw_value_sql(std::string_view name) const {
   const bool is_payload = name == "event_payload";
   const auto path = model_.paths.find(std::string(name));
-  std::string front =
-      "'" + std::string(kRawMark) + (path == model_.paths.end() ? "" : fixed_item(RawItem::path, path->second)) + "'";
-  const bool needs_type = is_payload || setting(detail::kContentTypeField) != detail::kUnknownBytes;
-  const std::string type = needs_type ? content_type_item() : "";
-  const std::string headers = is_payload ? "" : header_items();
+  std::string front = "'" + std::string(kRawValuePrefix) +
+                      (path == model_.paths.end() ? "" : constant_raw_item(RawItemTag::path, path->second)) + "'";
+  const bool needs_type = is_payload || mapped_constant(detail::kContentTypeField) != detail::kUnknownBytes;
+  const std::string type = needs_type ? content_type_item_sql() : "";
+  const std::string headers = is_payload ? "" : header_items_sql();
   for (const std::string& items : {type, headers})
-    if (!items.empty()) front = dialect_->joined(front, items);
-  if (has(name)) return dialect_->as_tagged_raw_value(front, mapped(name));
+    if (!items.empty()) front = dialect_->concat_sql(front, items);
+  if (maps_field(name)) return dialect_->as_tagged_raw_value(front, mapped(name));
   // A constant may have braces, which an SQL text can't hold.
-  if (const std::string constant = setting(name); !constant.empty())
-    return dialect_->joined(dialect_->joined(front, letter_sql(RawKind::text)),
-                            dialect_->as_comparable_text(dialect_->text_from_hex(hex_digits_of(constant))));
-  return type.empty() && headers.empty() ? "" : dialect_->joined(front, letter_sql(RawKind::null));
+  if (const std::string constant = mapped_constant(name); !constant.empty())
+    return dialect_->concat_sql(dialect_->concat_sql(front, tag_sql_literal(RawValueTag::text)),
+                                dialect_->as_comparable_text(dialect_->text_from_hex(hex_digits_of(constant))));
+  return type.empty() && headers.empty() ? "" : dialect_->concat_sql(front, tag_sql_literal(RawValueTag::null));
 }
 
-bool AdoptedTable::passes_delayed() const {
-  return setting(detail::kWhileDelayedField) == "pass" && origin("next_retry_time") != nullptr;
+bool AdoptedTable::delayed_events_skip_order() const {
+  return mapped_constant(detail::kWhileDelayedField) == "pass" && source_column_of("next_retry_time") != nullptr;
 }
 
 /// Returns SQL for the aggregate_type of a row that is not registered. A delayed event gets one of its own, so that
 /// nothing waits for it and its aggregate_id still is its key at a broker.
-std::string AdoptedTable::ordering_type() const {
-  const std::string is_delayed = status_list({&model_.status.pending}) + " AND " + content("retry_count") +
-                                 " = 0 AND " + content("next_retry_time") + " IS NOT NULL";
-  return dialect_->as_comparable_text(dialect_->joined(
-      content("aggregate_type"),
-      "CASE WHEN " + is_delayed + " THEN " + dialect_->joined("'@'", content("event_no")) + " ELSE '' END"));
+std::string AdoptedTable::ordering_aggregate_type_sql() const {
+  const std::string is_delayed = status_in_condition({&model_.status.pending}) + " AND " +
+                                 source_field_sql("retry_count") + " = 0 AND " + source_field_sql("next_retry_time") +
+                                 " IS NOT NULL";
+  return dialect_->as_comparable_text(dialect_->concat_sql(
+      source_field_sql("aggregate_type"), "CASE WHEN " + is_delayed + " THEN " +
+                                              dialect_->concat_sql("'@'", source_field_sql("event_no")) +
+                                              " ELSE '' END"));
 }
 
-bool AdoptedTable::has_plain_fields() const {
+bool AdoptedTable::can_round_trip_events() const {
   const auto is_header = [](const auto& one) { return one.first.starts_with(detail::kHeaderField); };
-  const std::string type = setting(detail::kContentTypeField);
+  const std::string type = mapped_constant(detail::kContentTypeField);
   const bool adds_headers = std::any_of(model_.columns.begin(), model_.columns.end(), is_header) ||
                             std::any_of(model_.constants.begin(), model_.constants.end(), is_header);
-  return has("event_payload") && model_.paths.empty() && !has(detail::kContentTypeField) &&
+  return maps_field("event_payload") && model_.paths.empty() && !maps_field(detail::kContentTypeField) &&
          (type.empty() || type == detail::kUnknownBytes || type == "application/json") &&
-         !(adds_headers && has("event_headers"));
+         !(adds_headers && maps_field("event_headers"));
 }
 
 }  // namespace waybill::backends

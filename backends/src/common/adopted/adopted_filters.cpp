@@ -12,8 +12,8 @@ namespace waybill::backends {
 namespace {
 
 // Braces can separate the entries, because no name and no filter contains one.
-constexpr const char* kBetweenFilters = "}";
-constexpr const char* kBetweenFields = "{";
+constexpr const char* kFilterSeparator = "}";
+constexpr const char* kFieldSeparator = "{";
 
 struct KnownFilter {
   std::string named;  ///< The delivery table that the model asked for.
@@ -23,21 +23,21 @@ struct KnownFilter {
 };
 using KnownFilters = std::vector<KnownFilter>;
 
-auto filters_note(const Driver& driver, const TableModel& model) {
+auto known_filters_entry(const Driver& driver, const TableModel& model) {
   return notes::kFilters.with_name(driver.kept_name(notes::named(notes::kFilters, model.table)));
 }
 
 /// Parses the note, which lists the newest filter first.
-KnownFilters filters_in(std::string_view note) {
+KnownFilters parse_known_filters(std::string_view note) {
   KnownFilters filters;
-  for (const std::string& entry : split_at(note, kBetweenFilters))
-    if (const auto fields = split_at(entry, kBetweenFields); fields.size() == 4)
+  for (const std::string& entry : split_at(note, kFilterSeparator))
+    if (const auto fields = split_at(entry, kFieldSeparator); fields.size() == 4)
       filters.push_back({fields[0], fields[1], fields[2], fields[3]});
   return filters;
 }
 
 KnownFilters known_filters(Statements& statements, const TableModel& model) {
-  return filters_in(filters_note(statements.driver(), model).read(statements));
+  return parse_known_filters(known_filters_entry(statements.driver(), model).read(statements));
 }
 
 template <class Fits>
@@ -52,8 +52,8 @@ bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const
   const Dialect& dialect = *statements.driver().dialect;
   const std::string text =
       replaced(statements.text("adopted_row_of_both"), {{"source", dialect.quoted_table(facts.name)},
-                                                        {"filter", dialect.filter_on(facts, a)},
-                                                        {"other_filter", dialect.filter_on(facts, b)}});
+                                                        {"filter", dialect.normalized_filter_sql(facts, a)},
+                                                        {"other_filter", dialect.normalized_filter_sql(facts, b)}});
   try {
     return first_integer(*statements.driver().prepare(text)).has_value();
   } catch (const StorageError& error) {
@@ -64,7 +64,7 @@ bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const
 
 }  // namespace
 
-FilterState state_of_filter(Statements& statements, const TableModel& model) {
+FilterStateLocation state_location_of_filter(Statements& statements, const TableModel& model) {
   const KnownFilters filters = known_filters(statements, model);
   const KnownFilter* own =
       first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; });
@@ -72,7 +72,7 @@ FilterState state_of_filter(Statements& statements, const TableModel& model) {
     return one.delivery_table == one.named;
   });
   if (used == nullptr) return {model.delivery_table, model.table};
-  FilterState state{used->delivery_table, used->scope};
+  FilterStateLocation state{used->delivery_table, used->scope};
   const auto warn = [&](const KnownFilter& other, const char* advice) {
     state.findings = {{Finding::Level::warning, "filter",
                        "table '" + model.table +
@@ -94,34 +94,37 @@ std::vector<std::string> delivery_tables_of_filters(Statements& statements, cons
   return tables;
 }
 
-FilterState assign_state_to_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
+FilterStateLocation assign_state_to_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
   const bool has_notes = has_table(statements, "waybill_note");
-  FilterState state = has_notes ? state_of_filter(statements, model) : FilterState{model.delivery_table, model.table};
-  state.note_name = filters_note(statements.driver(), model).name;
-  const std::string note = has_notes ? filters_note(statements.driver(), model).read(statements) : "";
-  const KnownFilters filters = filters_in(note);
+  FilterStateLocation state =
+      has_notes ? state_location_of_filter(statements, model) : FilterStateLocation{model.delivery_table, model.table};
+  state.note_name = known_filters_entry(statements.driver(), model).name;
+  const std::string note = has_notes ? known_filters_entry(statements.driver(), model).read(statements) : "";
+  const KnownFilters filters = parse_known_filters(note);
   if (model.filter.empty() ||
       first_filter(filters, model, [&](const KnownFilter& one) { return one.filter == model.filter; }))
     return state;
   const auto is_edited = [&](const KnownFilter& one) {
     return have_a_row_in_common(statements, facts, model.filter, one.filter);
   };
-  const auto is_served = [&] { return served_table_note(statements.driver(), model.delivery_table).find(statements); };
+  const auto is_served = [&] { return source_table_entry(statements.driver(), model.delivery_table).find(statements); };
   if (const KnownFilter* edited = first_filter(filters, model, is_edited)) {
     state.delivery_table = edited->delivery_table;
     state.scope = edited->scope;
-    state.remarks = "has rows in common with the filter " + edited->filter + ", so it keeps that filter's state";
+    state.decision_message =
+        "has rows in common with the filter " + edited->filter + ", so it keeps that filter's state";
   } else if (const KnownFilter* other = first_filter(filters, model, [](const KnownFilter&) { return true; })) {
-    state.delivery_table = model.delivery_table.substr(0, 40) + "_" + tag_of(model.delivery_table + model.filter);
+    state.delivery_table =
+        model.delivery_table.substr(0, 40) + "_" + short_hash_of(model.delivery_table + model.filter);
     state.scope = fitted(model.table + "/" + state.delivery_table);
-    state.remarks = "has no row in common with the filter " + other->filter + ", so it gets " + state.delivery_table +
-                    ", and pauses and subscriptions of its own";
+    state.decision_message = "has no row in common with the filter " + other->filter + ", so it gets " +
+                             state.delivery_table + ", and pauses and subscriptions of its own";
   } else if (has_notes && !is_served() && first_integer(statements.named("adopted_is_served").add(model.table))) {
     state.scope = fitted(model.table + "/" + state.delivery_table);
-    state.remarks = "gets pauses and subscriptions of its own";
+    state.decision_message = "gets pauses and subscriptions of its own";
   }
-  state.note = list_of({model.delivery_table, state.delivery_table, state.scope, model.filter}, kBetweenFields) +
-               kBetweenFilters + note;
+  state.note = list_of({model.delivery_table, state.delivery_table, state.scope, model.filter}, kFieldSeparator) +
+               kFilterSeparator + note;
   return state;
 }
 

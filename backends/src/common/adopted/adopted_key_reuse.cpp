@@ -1,4 +1,4 @@
-// Implements KeyReuse, which keeps event numbers unique where they are made of an existing table's keys and the
+// Implements KeyReuseDetector, which keeps event numbers unique where they are made of an existing table's keys and the
 // database gives a deleted row's key to a new row. It records the ranges of reused keys in a metadata entry (a "note").
 
 #include "common/adopted/adopted_key_reuse.hpp"
@@ -14,41 +14,45 @@ namespace {
 
 constexpr std::int64_t kHighestKey = std::numeric_limits<std::int64_t>::max();
 
-auto keys_note(const TableModel& model) { return notes::kKeys + tag_of(model.delivery_table); }
+auto key_state_entry(const TableModel& model) { return notes::kKeys + short_hash_of(model.delivery_table); }
 
 std::int64_t parse_key_number(const std::string& text) { return std::strtoll(text.c_str(), nullptr, 10); }
 
-std::string field_of(std::int64_t number) {
+std::string fixed_width_number(std::int64_t number) {
   std::string text = std::to_string(number);
-  text.insert(0, KeyReuse::kFieldWidth - text.size(), ' ');
+  text.insert(0, KeyReuseDetector::kFieldWidth - text.size(), ' ');
   return text;
 }
 
 }  // namespace
 
-std::string KeyReuse::ranges_note(const TableModel& model) {
-  return notes::named(notes::kGenerations, tag_of(model.delivery_table));
+std::string KeyReuseDetector::key_ranges_entry_name(const TableModel& model) {
+  return notes::named(notes::kGenerations, short_hash_of(model.delivery_table));
 }
 
-KeyReuse::SavedKeyState KeyReuse::SavedKeyState::of(const AdoptedTable& table) {
-  return {.ranges_note = KeyReuse::ranges_note(table.model()), .table = table.facts().name, .key = table.key().front()};
+KeyReuseDetector::SavedKeyState KeyReuseDetector::SavedKeyState::of(const AdoptedTable& table) {
+  return {.key_ranges_entry_name = KeyReuseDetector::key_ranges_entry_name(table.model()),
+          .table = table.facts().name,
+          .key = table.key().front()};
 }
 
-std::optional<KeyReuse::SavedKeyState> KeyReuse::SavedKeyState::parse(std::string_view text) {
+std::optional<KeyReuseDetector::SavedKeyState> KeyReuseDetector::SavedKeyState::parse(std::string_view text) {
   const std::vector<std::string> lines = split_at(text, "\n");
   if (lines.size() != 6) return std::nullopt;
   return SavedKeyState{parse_key_number(lines[0]), parse_key_number(lines[1]), lines[2], lines[3], lines[4], lines[5]};
 }
 
-std::string KeyReuse::SavedKeyState::text() const {
-  return list_of({std::to_string(used), std::to_string(newest), fingerprint, ranges_note, table, key}, "\n");
+std::string KeyReuseDetector::SavedKeyState::text() const {
+  return list_of({std::to_string(highest_used_key), std::to_string(newest_row_key), fingerprint, key_ranges_entry_name,
+                  table, key},
+                 "\n");
 }
 
-void KeyReuse::start(Statements& statements, const AdoptedTable& table) {
-  if (table.is_numbered_by_key()) keys_note(table.model()).add(statements, SavedKeyState::of(table).text());
+void KeyReuseDetector::start(Statements& statements, const AdoptedTable& table) {
+  if (table.is_numbered_by_key()) key_state_entry(table.model()).add(statements, SavedKeyState::of(table).text());
 }
 
-void KeyReuse::after_restore(Statements& statements, Timestamp now) {
+void KeyReuseDetector::after_restore(Statements& statements, Timestamp now) {
   const auto read = [](const Statement& row) {
     return std::pair(std::string(row.text(0)), SavedKeyState::parse(row.text(1)));
   };
@@ -58,15 +62,15 @@ void KeyReuse::after_restore(Statements& statements, Timestamp now) {
     const auto query = statements.driver().prepare("SELECT MAX(" + dialect.quoted(note->key) + ") FROM " +
                                                    dialect.quoted_table(note->table));
     const std::int64_t highest = first_integer(*query).value_or(0);
-    note->used = kHighestKey;
+    note->highest_used_key = kHighestKey;
     if (highest < kHighestKey) add_range(statements, *note, highest + 1, now);
     notes::kKeys.with_name(name).write(statements, note->text());
   }
 }
 
-void KeyReuse::add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now) {
+void KeyReuseDetector::add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now) {
   constexpr std::size_t kWidth = 3 * kFieldWidth;
-  const auto ranges = notes::kGenerations.with_name(note.ranges_note);
+  const auto ranges = notes::kGenerations.with_name(note.key_ranges_entry_name);
   const std::string before = ranges.read(statements);
   std::int64_t generation = std::chrono::floor<std::chrono::milliseconds>(now.time_since_epoch()).count();
   std::string kept;
@@ -75,60 +79,63 @@ void KeyReuse::add_range(Statements& statements, const SavedKeyState& note, std:
     const bool is_covered = parse_key_number(before.substr(at, kFieldWidth)) >= first;
     if (!is_covered && kept.size() < (kMaxKeyRanges - 1) * kWidth) kept += before.substr(at, kWidth);
   }
-  ranges.write(statements, field_of(first) + field_of(note.used) + field_of(generation) + kept);
+  ranges.write(statements, fixed_width_number(first) + fixed_width_number(note.highest_used_key) +
+                               fixed_width_number(generation) + kept);
 }
 
-KeyReuse::KeyReuse(Statements& statements, const AdoptedTable& table, Named named)
+KeyReuseDetector::KeyReuseDetector(Statements& statements, const AdoptedTable& table, StatementLookup named)
     : statements_(statements),
       statement_by_name_(std::move(named)),
-      name_(keys_note(table.model()).name),
-      saved_state_(SavedKeyState::parse(keys_note(table.model()).read(statements)).value_or(SavedKeyState::of(table))) {
-}
+      entry_name_(key_state_entry(table.model()).name),
+      saved_state_(
+          SavedKeyState::parse(key_state_entry(table.model()).read(statements)).value_or(SavedKeyState::of(table))) {}
 
-bool KeyReuse::notice(Timestamp now) {
-  if (saved_state_.newest == kLowest) return false;
+bool KeyReuseDetector::detect_reused_keys(Timestamp now) {
+  if (saved_state_.newest_row_key == kLowestKey) return false;
   const bool was_gone = saved_state_.fingerprint.empty();
-  if (!was_gone &&
-      first_text(statement_by_name_("adopted_fingerprint").add(saved_state_.newest)) == saved_state_.fingerprint)
+  if (!was_gone && first_text(statement_by_name_("adopted_fingerprint").add(saved_state_.newest_row_key)) ==
+                       saved_state_.fingerprint)
     return false;
   saved_state_.fingerprint.clear();
-  const std::optional<std::int64_t> first = first_reused();
+  const std::optional<std::int64_t> first = first_reused_key();
   if (first) {
     add_range(statements_, saved_state_, *first, now);
-    saved_state_.newest = kLowest + 1;  // Any row will do for remember().
+    saved_state_.newest_row_key = kLowestKey + 1;  // Any row will do for record_highest_row().
   }
   if (first || !was_gone) save();
   return first.has_value();
 }
 
 // An unknown row below a known one was committed late, or was set to pending again.
-std::optional<std::int64_t> KeyReuse::first_reused() {
+std::optional<std::int64_t> KeyReuseDetector::first_reused_key() {
   const auto unknown_behind = [&](std::int64_t key) {
-    return first_integer(statement_by_name_("adopted_unknown_key").add(key, saved_state_.used));
+    return first_integer(statement_by_name_("adopted_unknown_key").add(key, saved_state_.highest_used_key));
   };
-  const std::optional<std::int64_t> first = unknown_behind(kLowest);
+  const std::optional<std::int64_t> first = unknown_behind(kLowestKey);
   if (!first) return std::nullopt;
   const std::optional<std::int64_t> known =
-      first_integer(statement_by_name_("adopted_known_key").add(saved_state_.used));
+      first_integer(statement_by_name_("adopted_known_key").add(saved_state_.highest_used_key));
   return known > first ? unknown_behind(*known) : first;
 }
 
-void KeyReuse::remember() {
+void KeyReuseDetector::record_highest_row() {
   {
     const Query row(statement_by_name_("adopted_newest_registered").add(kHighestKey));
-    if (!row->next() || row->integer(0) < saved_state_.newest) return;
-    saved_state_.newest = row->integer(0);
+    if (!row->next() || row->integer(0) < saved_state_.newest_row_key) return;
+    saved_state_.newest_row_key = row->integer(0);
     saved_state_.fingerprint = row->text(1);
   }
-  saved_state_.used = std::max(saved_state_.used, saved_state_.newest);
+  saved_state_.highest_used_key = std::max(saved_state_.highest_used_key, saved_state_.newest_row_key);
   save();
 }
 
-void KeyReuse::save() {
+void KeyReuseDetector::save() {
   // A database user who may not write notes can still deliver. No row is remembered then, so no reuse is noticed.
-  tolerating({ErrorCode::denied}, [&] { notes::kKeys.with_name(name_).write(statements_, saved_state_.text()); });
+  tolerating({ErrorCode::denied}, [&] { notes::kKeys.with_name(entry_name_).write(statements_, saved_state_.text()); });
 }
 
-void renumber_lost_keys(Statements& statements, Timestamp now) { KeyReuse::after_restore(statements, now); }
+void renumber_keys_after_restore(Statements& statements, Timestamp now) {
+  KeyReuseDetector::after_restore(statements, now);
+}
 
 }  // namespace waybill::backends

@@ -19,33 +19,33 @@ namespace waybill::backends {
 /// generation. A generation is a time in milliseconds, so that a restore does not repeat one.
 ///
 /// One instance serves one registration of rows, within its transaction. Nobody else may register meanwhile.
-class KeyReuse {
+class KeyReuseDetector {
  public:
-  using Named = std::function<Statement&(std::string_view name)>;
+  using StatementLookup = std::function<Statement&(std::string_view name)>;
   static constexpr std::size_t kFieldWidth = 20;
   /// Finished rows of older ranges are shown with their plain numbers.
   static constexpr std::size_t kMaxKeyRanges = 8;
 
-  [[nodiscard]] static std::string ranges_note(const TableModel& model);
+  [[nodiscard]] static std::string key_ranges_entry_name(const TableModel& model);
   /// Writes the first note during `init`, so that a restore finds the table even if no relay ran before the backup.
   static void start(Statements& statements, const AdoptedTable& table);
-  /// Implements renumber_lost_keys().
+  /// Implements renumber_keys_after_restore().
   static void after_restore(Statements& statements, Timestamp now);
 
   /// `named` looks up the table's statements by name.
-  KeyReuse(Statements& statements, const AdoptedTable& table, Named named);
+  KeyReuseDetector(Statements& statements, const AdoptedTable& table, StatementLookup named);
   /// Checks for reused keys before rows are registered. Returns true if it started a new generation.
-  bool notice(Timestamp now);
+  bool detect_reused_keys(Timestamp now);
   /// Records the highest row after rows were registered.
-  void remember();
+  void record_highest_row();
 
  private:
-  static constexpr std::int64_t kLowest = std::numeric_limits<std::int64_t>::min();
+  static constexpr std::int64_t kLowestKey = std::numeric_limits<std::int64_t>::min();
   struct SavedKeyState {
-    std::int64_t used{kLowest};    ///< The highest key that may have had a number.
-    std::int64_t newest{kLowest};  ///< The key of the remembered row, or kLowest if there is none.
-    std::string fingerprint{};     ///< That row's fingerprint, or empty once the row is known to be gone.
-    std::string ranges_note{};
+    std::int64_t highest_used_key{kLowestKey};  ///< The highest key that may have had a number.
+    std::int64_t newest_row_key{kLowestKey};    ///< The key of the remembered row, or kLowestKey if there is none.
+    std::string fingerprint{};                  ///< That row's fingerprint, or empty once the row is known to be gone.
+    std::string key_ranges_entry_name{};
     std::string table{};  ///< Table and key are kept for a restore, which knows no mapping.
     std::string key{};
 
@@ -55,12 +55,12 @@ class KeyReuse {
   };
 
   static void add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now);
-  [[nodiscard]] std::optional<std::int64_t> first_reused();
+  [[nodiscard]] std::optional<std::int64_t> first_reused_key();
   void save();
 
   Statements& statements_;
-  Named statement_by_name_;
-  std::string name_;
+  StatementLookup statement_by_name_;
+  std::string entry_name_;
   SavedKeyState saved_state_;
 };
 

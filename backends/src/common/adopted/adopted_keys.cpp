@@ -26,13 +26,13 @@ const TableFacts::Index* index_of_key(const TableFacts& facts, const Columns& ke
   return find([&](const TableFacts::Index& one) { return one.columns.front() == key.front(); });
 }
 
-bool is_whole_number(const TableFacts& facts, const Columns& key) {
+bool is_single_integer_key(const TableFacts& facts, const Columns& key) {
   const TableFacts::Column& first = *facts.column(key.front());
-  return key.size() == 1 && (first.copies_integers || contains(first.type, "int"));
+  return key.size() == 1 && (first.is_copy_of_integer_column || contains(first.type, "int"));
 }
 
 /// MySQL sorts an ENUM by its numbers, but compares it as text. The text of a floating-point number may be rounded.
-bool can_be_bound(const TableFacts::Column& column) {
+bool can_serve_as_range_bound(const TableFacts::Column& column) {
   const auto types = {"enum", "set", "bit", "float", "double", "real"};
   return std::none_of(types.begin(), types.end(), [&](const char* type) { return column.type.starts_with(type); });
 }
@@ -59,63 +59,65 @@ Columns key_of(const TableFacts& facts, const TableModel& model) {
 
 void AdoptedTable::find_key() {
   key_ = key_of(facts_, model_);
-  if (named_by_.empty()) named_by_ = key_;
+  if (user_visible_key_.empty()) user_visible_key_ = key_;
   if (const TableFacts::Index* index = index_of_key(facts_, key_)) key_index_ = index->name;
-  key_is_id_ = is_whole_number(facts_, key_) && (model_.order.empty() || model_.order == key_.front());
-  is_numbered_by_key_ =
-      origin("event_no") == nullptr && setting("event_no").empty() && is_whole_number(facts_, named_by_);
+  key_is_id_ = is_single_integer_key(facts_, key_) && (model_.order.empty() || model_.order == key_.front());
+  is_numbered_by_key_ = source_column_of("event_no") == nullptr && mapped_constant("event_no").empty() &&
+                        is_single_integer_key(facts_, user_visible_key_);
 }
 
 /// Joins the parts of the key with colons. Colons in all parts but the last are escaped.
-std::string AdoptedTable::key_as_text() const {
-  std::string text = dialect_->as_text(*column(named_by_.back()));
-  for (auto part = std::next(named_by_.rbegin()); part != named_by_.rend(); ++part)
-    text = dialect_->joined(dialect_->joined("REPLACE(" + dialect_->as_text(*column(*part)) + ", ':', '%3A')", "':'"),
-                            text);
+std::string AdoptedTable::key_text_sql() const {
+  std::string text = dialect_->as_text(*column(user_visible_key_.back()));
+  for (auto part = std::next(user_visible_key_.rbegin()); part != user_visible_key_.rend(); ++part)
+    text = dialect_->concat_sql(
+        dialect_->concat_sql("REPLACE(" + dialect_->as_text(*column(*part)) + ", ':', '%3A')", "':'"), text);
   return text;
 }
 
 // TableTexts::render() would replace the name of waybill's own table, so that one is written in two parts.
-std::string AdoptedTable::name_as_text(const std::string& suffix) const {
+std::string AdoptedTable::table_name_literal_sql(const std::string& suffix) const {
   const std::string text = model_.table + suffix;
   const std::size_t at = text.find("biz_outbox_event");
   if (at == std::string::npos) return "'" + text + "'";
-  return "(" + dialect_->joined("'" + text.substr(0, at + 1) + "'", "'" + text.substr(at + 1) + "'") + ")";
+  return "(" + dialect_->concat_sql("'" + text.substr(0, at + 1) + "'", "'" + text.substr(at + 1) + "'") + ")";
 }
 
-std::string AdoptedTable::number_by_key() const {
-  std::string number = dialect_->joined(name_as_text(":"), key_as_text());
+std::string AdoptedTable::event_no_from_key_sql() const {
+  std::string number = dialect_->concat_sql(table_name_literal_sql(":"), key_text_sql());
   if (!is_numbered_by_key_) return number;
   // The user's table may reuse a key at any time, but the table of its copies never does.
-  if (named_by_ != key_) {
+  if (user_visible_key_ != key_) {
     const std::string id = dialect_->text_of(in_row(first_key()));
-    number = dialect_->joined(number, "CASE WHEN " + dialect_->text_of(in_row(*column(named_by_.front()))) + " = " +
-                                          id + " THEN '' ELSE " + dialect_->joined("'@'", id) + " END");
+    number = dialect_->concat_sql(number, "CASE WHEN " + dialect_->text_of(in_row(*column(user_visible_key_.front()))) +
+                                              " = " + id + " THEN '' ELSE " + dialect_->concat_sql("'@'", id) + " END");
   }
-  return dialect_->joined(number, generation());
+  return dialect_->concat_sql(number, generation_suffix_sql());
 }
 
-/// Returns SQL for the suffix of an event number (see KeyReuse). The statement must join {generations}.
-std::string AdoptedTable::generation() const {
+/// Returns SQL for the suffix of an event number (see KeyReuseDetector). The statement must join {generations}.
+std::string AdoptedTable::generation_suffix_sql() const {
   const auto field = [](std::size_t range, std::size_t place) {
-    return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuse::kFieldWidth) + ", " +
-           std::to_string(KeyReuse::kFieldWidth) + ")";
+    return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuseDetector::kFieldWidth) +
+           ", " + std::to_string(KeyReuseDetector::kFieldWidth) + ")";
   };
   const std::string as_number = " AS " + std::string(dialect_->traits().integer_type) + ")";
   std::string text = "CASE";
-  for (std::size_t range = 0; range < KeyReuse::kMaxKeyRanges; ++range)
+  for (std::size_t range = 0; range < KeyReuseDetector::kMaxKeyRanges; ++range)
     text += " WHEN COALESCE(" + field(range, 0) + ", '') = '' THEN '' WHEN " + in_row(first_key()) + " BETWEEN CAST(" +
             field(range, 0) + as_number + " AND CAST(" + field(range, 1) + as_number + " THEN " +
-            dialect_->joined("'@'", "TRIM(" + field(range, 2) + ")");
+            dialect_->concat_sql("'@'", "TRIM(" + field(range, 2) + ")");
   return dialect_->as_comparable_text(text + " ELSE '' END");
 }
 
-bool AdoptedTable::has_number_beside_key() const { return has("event_no") && key_ != Columns{mapped("event_no").name}; }
+bool AdoptedTable::has_separate_event_no_column() const {
+  return maps_field("event_no") && key_ != Columns{mapped("event_no").name};
+}
 
 /// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where an UPDATE
 /// can't read the number as text.
-bool AdoptedTable::keeps_fingerprint() const {
-  return !has_number_beside_key() || !dialect_->can_read_text_in_update(mapped("event_no"));
+bool AdoptedTable::needs_row_fingerprint() const {
+  return !has_separate_event_no_column() || !dialect_->can_read_text_in_update(mapped("event_no"));
 }
 
 /// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which
@@ -123,18 +125,19 @@ bool AdoptedTable::keeps_fingerprint() const {
 std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
   Columns names;
   const auto add = [&](const std::string& name) {
-    const auto writes_it = [&](std::string_view ours) { return has(ours) && mapped(ours).name == name; };
-    if (!column(name)->auto_updated && std::none_of(kWritten.begin(), kWritten.end(), writes_it)) names.push_back(name);
+    const auto writes_it = [&](std::string_view ours) { return maps_field(ours) && mapped(ours).name == name; };
+    if (!column(name)->auto_updated && std::none_of(kWrittenBackColumns.begin(), kWrittenBackColumns.end(), writes_it))
+      names.push_back(name);
   };
-  if (has_number_beside_key()) {
+  if (has_separate_event_no_column()) {
     add(mapped("event_no").name);
   } else {
-    if (has("create_time")) add(mapped("create_time").name);
+    if (maps_field("create_time")) add(mapped("create_time").name);
     if (!model_.order.empty()) add(model_.order);
     // A changed row passes for a new one. Where that would move it behind later rows, its content must not count.
     if (key_is_id_ || names.empty())
       for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
-        if (has(name)) add(mapped(name).name);
+        if (maps_field(name)) add(mapped(name).name);
   }
   std::string types;
   std::vector<const Column*> columns;
@@ -142,41 +145,42 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
     columns.push_back(column(name));
     types += name + column(name)->type + column(name)->collation;
   }
-  const std::string front = "row " + tag_of(types);
+  const std::string front = "row " + short_hash_of(types);
   return {dialect_->fingerprint("'" + front + "'", columns), front};
 }
 
 /// Returns the condition that the delivery row `d` belongs to the row `t`, not to an earlier row with its key. Only a
 /// pending row can be a new one. The condition also holds where the delivery row can't tell, because it was made under
 /// another mapping or for an invalid row.
-std::string AdoptedTable::is_same_row() const {
-  const bool is_copy = named_by_ != key_;
+std::string AdoptedTable::same_row_condition() const {
+  const bool is_copy = user_visible_key_ != key_;
   // A writer that repeats an event number means the same event. A key that the database repeats implies nothing.
-  const bool key_is_writers_number = has("event_no") && !has_number_beside_key() && !is_whole_number(facts_, key_);
+  const bool key_is_writers_number =
+      maps_field("event_no") && !has_separate_event_no_column() && !is_single_integer_key(facts_, key_);
   if (is_copy || key_is_writers_number) return "1 = 1";
-  const std::string is_old = "(NOT (" + status_list({&model_.status.pending}) + ") OR ";
-  if (!keeps_fingerprint())
-    return is_old + "d.event_no = " + registered("event_no") + " OR d.event_no LIKE " + name_as_text(":%") +
-           " OR COALESCE(d.fail_reason, '') LIKE 'column %event_no%')";
+  const std::string is_old = "(NOT (" + status_in_condition({&model_.status.pending}) + ") OR ";
+  if (!needs_row_fingerprint())
+    return is_old + "d.event_no = " + registration_value_sql("event_no") + " OR d.event_no LIKE " +
+           table_name_literal_sql(":%") + " OR COALESCE(d.fail_reason, '') LIKE 'column %event_no%')";
   const auto [text, front] = fingerprint();
   return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
 }
 
-void AdoptedTable::name_key_bounds() {
+void AdoptedTable::build_key_range_fragments() {
   const TableFacts::Index* index = key_.size() == 1 ? nullptr : index_of_key(facts_, key_);
   Columns in_table, values;
   bool has_bounds = true;
   for (const std::string& name : index != nullptr ? index->columns : key_) {
     in_table.push_back(in_row(*column(name)));
     values.push_back(key_is_id_ ? in_table.back() : dialect_->as_parameter(*column(name)));
-    has_bounds = has_bounds && can_be_bound(*column(name));
+    has_bounds = has_bounds && can_serve_as_range_bound(*column(name));
   }
-  parts_["key_order"] = list_of(in_table);
-  parts_["key_bound"] = list_of(values);
-  if (has_bounds) bounded_key_ = std::move(in_table);
+  sql_fragments_["key_order"] = list_of(in_table);
+  sql_fragments_["key_bound"] = list_of(values);
+  if (has_bounds) range_key_columns_ = std::move(in_table);
 }
 
-void AdoptedTable::name_key() {
+void AdoptedTable::build_key_fragments() {
   Columns names, in_table, beside, links, lookups, places, texts;
   for (const std::string& name : key_) {
     const std::string ours =
@@ -190,34 +194,35 @@ void AdoptedTable::name_key() {
     places.push_back(names.back() + " = ?");
     texts.push_back(dialect_->as_parameter(*column(name)));
     if (!key_is_id_)
-      parts_["key_definition"] += ours + " " + column(name)->definition + column(name)->collation + " NOT NULL" +
-                                  (key_.size() == 1 ? " UNIQUE" : "") + ",\n    ";
+      sql_fragments_["key_definition"] += ours + " " + column(name)->definition + column(name)->collation +
+                                          " NOT NULL" + (key_.size() == 1 ? " UNIQUE" : "") + ",\n    ";
   }
-  parts_.try_emplace("key_definition");
-  parts_["key_constraint"] = key_.size() == 1 ? "" : ",\n    UNIQUE (" + list_of(beside) + ")";
-  parts_["key"] = in_table.front();
-  parts_["keys"] = list_of(in_table);
-  parts_["key_column"] = list_of(beside);
-  parts_["key_is"] = list_of(places, " AND ");
-  parts_["key_text"] = list_of(texts);
-  name_key_bounds();
-  parts_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
+  sql_fragments_.try_emplace("key_definition");
+  sql_fragments_["key_constraint"] = key_.size() == 1 ? "" : ",\n    UNIQUE (" + list_of(beside) + ")";
+  sql_fragments_["key"] = in_table.front();
+  sql_fragments_["keys"] = list_of(in_table);
+  sql_fragments_["key_column"] = list_of(beside);
+  sql_fragments_["key_is"] = list_of(places, " AND ");
+  sql_fragments_["key_text"] = list_of(texts);
+  build_key_range_fragments();
+  sql_fragments_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
   // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
   const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();
   const std::string as_signed = " AS " + std::string(dialect_->traits().integer_type) + ")";
-  parts_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
-  parts_["link"] = recast ? render("d.id = {kept_key} AND {key} = CAST(d.id" + as_signed) : list_of(links, " AND ");
-  parts_["lookup"] = recast ? render("{key} = CAST({delivery}.id" + as_signed) : list_of(lookups, " AND ");
-  parts_["up_to"] = key_is_id_ ? " AND " + in_table.front() + " <= ?" : "";
-  parts_["shown_key"] = key_as_text();
-  parts_["has_key"] = has_key();
-  parts_["same"] = is_same_row();
-  parts_["fingerprint"] = fingerprint().first;
+  sql_fragments_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);
+  sql_fragments_["link"] =
+      recast ? render("d.id = {kept_key} AND {key} = CAST(d.id" + as_signed) : list_of(links, " AND ");
+  sql_fragments_["lookup"] = recast ? render("{key} = CAST({delivery}.id" + as_signed) : list_of(lookups, " AND ");
+  sql_fragments_["up_to"] = key_is_id_ ? " AND " + in_table.front() + " <= ?" : "";
+  sql_fragments_["shown_key"] = key_text_sql();
+  sql_fragments_["has_key"] = valid_key_condition();
+  sql_fragments_["same"] = same_row_condition();
+  sql_fragments_["fingerprint"] = fingerprint().first;
   // The column is renamed so that no column in the user's filter becomes ambiguous.
-  parts_["generations"] = !is_numbered_by_key_
-                              ? ""
-                              : " LEFT JOIN (SELECT value AS waybill_generations FROM waybill_note WHERE name = '" +
-                                    KeyReuse::ranges_note(model_) + "') AS g ON 1 = 1";
+  sql_fragments_["generations"] =
+      !is_numbered_by_key_ ? ""
+                           : " LEFT JOIN (SELECT value AS waybill_generations FROM waybill_note WHERE name = '" +
+                                 KeyReuseDetector::key_ranges_entry_name(model_) + "') AS g ON 1 = 1";
 }
 
 }  // namespace waybill::backends

@@ -18,39 +18,42 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::size_t kFewest = 1000;
-constexpr std::size_t kMost = 10000;
-constexpr std::chrono::seconds kKeepDone{5};  ///< A lost COMMIT may be looked up, or a hint followed, for so long.
-constexpr std::size_t kMostTidied = 5000;
+constexpr std::size_t kMinRegistrationChunk = 1000;
+constexpr std::size_t kMaxRegistrationChunk = 10000;
+constexpr std::chrono::seconds kDeliveredRowRetention{
+    5};  ///< A lost COMMIT may be looked up, or a hint followed, for so long.
+constexpr std::size_t kMaxRowsPerCleanup = 5000;
 
 }  // namespace
 
 // Registers new rows before a claim. Returns true if unregistered rows may remain.
-bool AdoptedStore::bring_in(const ClaimRequest& request, bool waits) {
-  was_locked_out_ = false;
-  const bool is_resting = !searches_.is_due();
+bool AdoptedStore::register_before_claim(const ClaimRequest& request, bool waits) {
+  was_registration_locked_ = false;
+  const bool is_resting = !full_scan_pacer_.is_due();
   // A backlog is registered further only when claims run short, since each search walks the registered rows.
-  if (!complete_ && is_resting && has_enough_) return true;
-  if (!complete_ || !is_resting) return lock_registration(waits) && look_at_all(request);
+  if (!is_backlog_registered_ && is_resting && was_last_claim_full_) return true;
+  if (!is_backlog_registered_ || !is_resting) return lock_registration(waits) && scan_all_and_register(request);
   if (!table_.key_is_id()) return false;
   const std::int64_t newest = newest_key();
   // A key of 2^63 or more is negative here.
-  if ((newest <= newest_ && (newest < 0) == (newest_ < 0)) || !lock_registration(waits)) return false;
-  if (request.ordering == Ordering::aggregate) return look_at_all(request);
-  complete_ = register_rows(request.lease, chunk_, {.behind = newest_}) < chunk_;
-  if (complete_) newest_ = newest;
-  return !complete_;
+  if ((newest <= highest_registered_key_ && (newest < 0) == (highest_registered_key_ < 0)) || !lock_registration(waits))
+    return false;
+  if (request.ordering == Ordering::aggregate) return scan_all_and_register(request);
+  is_backlog_registered_ = register_rows(request.lease, registration_chunk_rows_,
+                                         {.after_key = highest_registered_key_}) < registration_chunk_rows_;
+  if (is_backlog_registered_) highest_registered_key_ = newest;
+  return !is_backlog_registered_;
 }
 
 // The caller pauses by itself, and after a full search it may wait for the next commit. So only a search that continues
 // a backlog may skip the check for replaced rows.
 bool AdoptedStore::discover(bool waits) {
-  if (waits || complete_) comparisons_.make_due();
-  const bool compares = comparisons_.is_due();
-  chunk_ = kMost;
-  const bool more = lock_registration(waits) && (look_at_all({}) || !compares);
+  if (waits || is_backlog_registered_) replaced_row_check_pacer_.make_due();
+  const bool compares = replaced_row_check_pacer_.is_due();
+  registration_chunk_rows_ = kMaxRegistrationChunk;
+  const bool more = lock_registration(waits) && (scan_all_and_register({}) || !compares);
   // Claims report dead events, but a connection that serves subscriptions or `retry` makes none.
-  for (const Event& event : std::exchange(dead_, {}))
+  for (const Event& event : std::exchange(unreported_dead_events_, {}))
     if (log_) log_(LogLevel::warning, event.event_no + " is dead: " + event.fail_reason.value_or(""));
   return more;
 }
@@ -59,112 +62,119 @@ bool AdoptedStore::discover(bool waits) {
 // of the rows), where notes track the keys, or where rows are copied (each must be copied once).
 bool AdoptedStore::lock_registration(bool waits) {
   if (table_.key_is_id() && !table_.is_numbered_by_key() && !copies_) return true;
-  was_locked_out_ = !lock_note(served_table_note(rows_.driver(), table_.model().delivery_table).name, waits);
-  return !was_locked_out_;
+  was_registration_locked_ =
+      !lock_metadata_entry(source_table_entry(rows_.driver(), table_.model().delivery_table).name, waits);
+  return !was_registration_locked_;
 }
 
 // Does a full search, and registers one chunk of rows. Returns true if unregistered rows may remain.
-bool AdoptedStore::look_at_all(const ClaimRequest& request) {
-  searches_.begin();
-  const std::size_t usual_chunk = std::max(kFewest, 4 * request.limit);
-  if (chunk_ == 0) chunk_ = usual_chunk;
-  if (copies_) copies_->catch_up();
-  tidy();
+bool AdoptedStore::scan_all_and_register(const ClaimRequest& request) {
+  full_scan_pacer_.begin();
+  const std::size_t usual_chunk = std::max(kMinRegistrationChunk, 4 * request.limit);
+  if (registration_chunk_rows_ == 0) registration_chunk_rows_ = usual_chunk;
+  if (copies_) copies_->copy_rows_unless_triggered();
+  delete_obsolete_deliveries();
   // Read before the search, so that rows committed during the search count as new afterwards.
   const std::int64_t newest = table_.key_is_id() ? newest_key() : 0;
-  const KeyRange range{.last = complete_ ? std::nullopt : end_of_next_part()};
-  const bool compares = comparisons_.is_due();
-  if (compares) forget_replaced(range);
-  complete_ = register_rows(request.lease, chunk_, range) < chunk_ && !range.last;
-  searches_.end();
-  if (!complete_) {
-    chunk_ = std::min(kMost, 2 * chunk_);
+  const KeyRange range{.last = is_backlog_registered_ ? std::nullopt : last_key_of_next_chunk()};
+  const bool compares = replaced_row_check_pacer_.is_due();
+  if (compares) delete_replaced_deliveries(range);
+  is_backlog_registered_ =
+      register_rows(request.lease, registration_chunk_rows_, range) < registration_chunk_rows_ && !range.last;
+  full_scan_pacer_.end();
+  if (!is_backlog_registered_) {
+    registration_chunk_rows_ = std::min(kMaxRegistrationChunk, 2 * registration_chunk_rows_);
     return true;
   }
-  may_have_missed_ = may_have_missed_ && !compares;
-  newest_ = newest;
-  chunk_ = usual_chunk;
+  may_have_missed_rows_ = may_have_missed_rows_ && !compares;
+  highest_registered_key_ = newest;
+  registration_chunk_rows_ = usual_chunk;
   return false;
 }
 
 // Without an upper bound, each search would read and sort the whole backlog to get one chunk of it.
-std::optional<std::int64_t> AdoptedStore::end_of_next_part() {
+std::optional<std::int64_t> AdoptedStore::last_key_of_next_chunk() {
   if (!table_.key_is_id()) return std::nullopt;
   const std::int64_t lowest = traits().signed_ids ? std::numeric_limits<std::int64_t>::min() : 0;
   const std::int64_t registered = first_integer(named("adopted_highest_id")).value_or(lowest);
-  return first_integer(add_key(named("adopted_pending_key"), registered).add(chunk_ - 1));
+  return first_integer(add_key(named("adopted_pending_key"), registered).add(registration_chunk_rows_ - 1));
 }
 
-Statement& AdoptedStore::add_last_key(Statement& statement, const KeyRange& range) const {
+Statement& AdoptedStore::bind_upper_key_bound(Statement& statement, const KeyRange& range) const {
   if (!table_.key_is_id()) return statement;
   // For unsigned keys, -1 is the highest value.
   return add_key(statement, range.last.value_or(traits().signed_ids ? std::numeric_limits<std::int64_t>::max() : -1));
 }
 
 std::size_t AdoptedStore::register_rows(Duration lease, std::size_t most, KeyRange range) {
-  std::optional<KeyReuse> reuse;
+  std::optional<KeyReuseDetector> reuse;
   if (table_.is_numbered_by_key())
     reuse.emplace(rows_, table_, [this](std::string_view name) -> Statement& { return named(name); });
-  const bool is_reused = reuse && reuse->notice(now());
+  const bool is_reused = reuse && reuse->detect_reused_keys(now());
   if (is_reused) {
     // Rows with lower keys are new, too, and come first.
-    forget_replaced(range);
-    range.behind.reset();
+    delete_replaced_deliveries(range);
+    range.after_key.reset();
   }
-  Statement& insert = named(range.behind ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
+  Statement& insert =
+      named(range.after_key ? "adopted_register_behind" : "adopted_register").add_now().add(lease.count());
   const std::size_t found =
-      (range.behind ? add_key(insert, *range.behind) : add_last_key(insert, range)).add(most).run();
-  if (reuse && (is_reused || found != 0)) reuse->remember();
+      (range.after_key ? add_key(insert, *range.after_key) : bind_upper_key_bound(insert, range)).add(most).run();
+  if (reuse && (is_reused || found != 0)) reuse->record_highest_row();
   if (found == 0) return 0;
-  for (Event& event : give_up_flawed()) dead_.push_back(std::move(event));
+  for (Event& event : mark_invalid_rows_dead()) unreported_dead_events_.push_back(std::move(event));
   return found;
 }
 
 // This search reads every unfinished row, so it has its own pause, which ordered claims do not shorten. An event in
 // progress is kept until it is settled, because its holder's token could match the event that replaces it.
-void AdoptedStore::forget_replaced(const KeyRange& range) {
-  comparisons_.begin();
-  const std::vector<std::int64_t> ids =
-      forget_found([&] { return integers(add_last_key(named("adopted_replaced"), range).add(kMost)); });
+void AdoptedStore::delete_replaced_deliveries(const KeyRange& range) {
+  replaced_row_check_pacer_.begin();
+  const std::vector<std::int64_t> ids = lock_and_delete_deliveries(
+      [&] { return integers(bind_upper_key_bound(named("adopted_replaced"), range).add(kMaxRegistrationChunk)); });
   note_changed(*this, ids);
-  if (ids.size() != kMost) comparisons_.end();
+  if (ids.size() != kMaxRegistrationChunk) replaced_row_check_pacer_.end();
 }
 
 // Marks the newly registered rows that are not valid events as dead, and returns them.
-std::vector<Event> AdoptedStore::give_up_flawed() {
-  if (!table_.may_have_flaws()) return {};
-  std::vector<Event> dead = rows_of(named("adopted_flawed"), read_dead);
+std::vector<Event> AdoptedStore::mark_invalid_rows_dead() {
+  if (!table_.may_have_invalid_rows()) return {};
+  std::vector<Event> dead = rows_of(named("adopted_flawed"), read_dead_event);
   if (dead.empty()) return dead;
   const std::vector<std::int64_t> ids = ids_of(dead);
   in_parts(ids,
            [&](auto part) { rows_.get_list(text("adopted_give_up"), part.size()).add_now().add_list(part).run(); });
-  const std::size_t told = dead_.size();
+  const std::size_t told = unreported_dead_events_.size();
   show(ids);
-  dead_.resize(told);  // If the table also refuses the row, the event is still reported once.
+  unreported_dead_events_.resize(told);  // If the table also refuses the row, the event is still reported once.
   return dead;
 }
 
 /// Removes the delivery rows of events that were delivered a while ago, or that died and were then changed manually.
-void AdoptedStore::tidy() {
+void AdoptedStore::delete_obsolete_deliveries() {
   // Where the key is not the id, subscriptions know an event by its row here.
   const bool is_needed = !table_.key_is_id() && has_subscriptions(rows_, traits().name);
   const auto tidied = [&](std::string_view name, std::string_view id) -> Statement& {
-    return unless_owed(rows_, text(name), is_needed ? table_.render(unowed(*this, id)) : "");
+    return get_unless_still_needed(rows_, text(name), is_needed ? table_.render(not_needed_condition(*this, id)) : "");
   };
-  const Timestamp done_before = now() - kKeepDone;
+  const Timestamp done_before = now() - kDeliveredRowRetention;
   const auto search = [&] {
-    std::vector<std::int64_t> ids = integers(tidied("adopted_done", "{delivery}.id").add(done_before, kMostTidied));
-    for (const std::int64_t id : integers(tidied("adopted_stale", "d.id").add(kMostTidied))) ids.push_back(id);
+    std::vector<std::int64_t> ids =
+        integers(tidied("adopted_done", "{delivery}.id").add(done_before, kMaxRowsPerCleanup));
+    for (const std::int64_t id : integers(tidied("adopted_stale", "d.id").add(kMaxRowsPerCleanup))) ids.push_back(id);
     return ids;
   };
-  if (!table_.model().status.in_progress.empty()) forget_found([&] { return integers(named("adopted_given_back")); });
+  if (!table_.model().status.in_progress.empty())
+    lock_and_delete_deliveries([&] { return integers(named("adopted_given_back")); });
   // While the subscriptions' note is locked, no replay can queue an event that is about to be forgotten.
-  if (!is_needed || (!search().empty() && lock_note(note_name(*this, kSubscriptionsNote), false))) forget_found(search);
+  if (!is_needed || (!search().empty() && lock_metadata_entry(note_name(*this, kSubscriptionsNote), false)))
+    lock_and_delete_deliveries(search);
 }
 
 // On a server, another relay may have replaced or claimed a delivery row since the search saw it. So the rows are
 // locked, without waiting, and searched for again.
-std::vector<std::int64_t> AdoptedStore::forget_found(const std::function<std::vector<std::int64_t>()>& search) {
+std::vector<std::int64_t> AdoptedStore::lock_and_delete_deliveries(
+    const std::function<std::vector<std::int64_t>()>& search) {
   std::vector<std::int64_t> ids = search();
   if (const std::string_view lockable = rows_.driver().text("lockable_rows"); !lockable.empty() && !ids.empty()) {
     std::set<std::int64_t> locked;
@@ -174,7 +184,7 @@ std::vector<std::int64_t> AdoptedStore::forget_found(const std::function<std::ve
     ids = search();
     std::erase_if(ids, [&](std::int64_t id) { return !locked.contains(id); });
   }
-  forget(ids);
+  delete_delivery_rows(ids);
   return ids;
 }
 

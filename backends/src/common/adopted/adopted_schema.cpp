@@ -12,7 +12,7 @@ namespace waybill::backends {
 namespace {
 
 /// The script that creates the functions which a dialect's SQL calls, if the database has to keep any.
-constexpr std::string_view kFunctions = "adopted_functions";
+constexpr std::string_view kFunctionsScriptName = "adopted_functions";
 
 /// A model with its layout resolved and its names spelt as in the table.
 struct ResolvedTableModel {
@@ -21,8 +21,8 @@ struct ResolvedTableModel {
   std::string new_name{};  ///< The table's name, if `init` is to record that it was renamed.
 };
 
-std::optional<std::string> served_table(Statements& statements, const TableModel& model) {
-  return served_table_note(statements.driver(), model.delivery_table).find(statements);
+std::optional<std::string> recorded_source_table(Statements& statements, const TableModel& model) {
+  return source_table_entry(statements.driver(), model.delivery_table).find(statements);
 }
 
 /// Throws because the delivery table belongs to another table.
@@ -36,8 +36,8 @@ std::optional<std::string> served_table(Statements& statements, const TableModel
 }
 
 /// Returns the note with the present name of a table that was renamed.
-auto renamed_note(const Driver& driver, const TableModel& model) {
-  return served_table_note(driver, model.delivery_table + " now");
+auto renamed_table_entry(const Driver& driver, const TableModel& model) {
+  return source_table_entry(driver, model.delivery_table + " now");
 }
 
 /// No catalogue records a rename, so a table is taken for renamed if the one that the delivery table serves is gone.
@@ -52,9 +52,9 @@ bool seems_renamed(Statements& statements, const ResolvedTableModel& found, cons
 void follow_rename(Statements& statements, ResolvedTableModel& found, bool is_init) {
   TableModel& model = found.model;
   if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
-  const std::optional<std::string> first = served_table(statements, model);
+  const std::optional<std::string> first = recorded_source_table(statements, model);
   if (!first) return;
-  const std::string owner = renamed_note(statements.driver(), model).find(statements).value_or(*first);
+  const std::string owner = renamed_table_entry(statements.driver(), model).find(statements).value_or(*first);
   if (owner != model.table) {
     const bool is_renamed = seems_renamed(statements, found, owner);
     if (!is_init || !is_renamed) throw_delivery_table_taken(model, owner, is_renamed);
@@ -78,7 +78,7 @@ void add_create_time(const Dialect& dialect, const TableFacts& facts, TableModel
 
 /// Picks the first of the product's layouts that fits. If none does, errors refer to the last, which needs the least.
 /// With `as_copied`, a layout must fit the existing copies too, so that only `init` changes to one with more columns.
-ResolvedTableModel describe(Statements& statements, const TableModel& given, bool as_copied = false) {
+ResolvedTableModel resolve_table_model(Statements& statements, const TableModel& given, bool as_copied = false) {
   statements.driver().dialect->check_delivery_table(given);
   std::vector<TableModel> models;
   for (TableModel& layout : product_layouts(given.layout)) {
@@ -94,8 +94,8 @@ ResolvedTableModel describe(Statements& statements, const TableModel& given, boo
   const auto fits_copies = [&](TableModel model) {
     if (!as_copied || !RowCopies::are_needed_for(model)) return true;
     model.table = models.back().table;
-    const TableFacts copies =
-        read_facts(statements, RowCopies::copies_table_name(state_of_filter(statements, model).delivery_table));
+    const TableFacts copies = read_facts(
+        statements, RowCopies::copies_table_name(state_location_of_filter(statements, model).delivery_table));
     return copies.columns.empty() || fits(copies, model);
   };
   for (auto model = models.begin();; ++model) {
@@ -108,15 +108,15 @@ ResolvedTableModel describe(Statements& statements, const TableModel& given, boo
                                "layout=" + given.layout + "&table=NAME in the URL");
     // State is kept under the table's name, which must not depend on which of the layouts fits today.
     model->table = models.back().table;
-    TableModel spelt = spelt_as_in(facts, *model);
+    TableModel spelt = with_actual_column_names(facts, *model);
     if (given.layout == detail::kDomainEventLayout || given == *known_table(detail::kDomainEventLayout))
       add_create_time(*statements.driver().dialect, facts, spelt);
     return {std::move(spelt), std::move(facts)};
   }
 }
 
-AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts facts,
-                     std::vector<std::string> original_key = {}) {
+AdoptedTable make_adopted_table(Statements& statements, const TableModel& model, TableFacts facts,
+                                std::vector<std::string> original_key = {}) {
   const Dialect& dialect = *statements.driver().dialect;
   std::shared_ptr<const ColumnTimes> times = dialect.times_of(statements, model, facts);
   return {model, std::move(facts), std::move(times), dialect, std::move(original_key)};
@@ -128,7 +128,7 @@ AdoptedTable adopted(Statements& statements, const TableModel& model, TableFacts
                      SchemaFault::missing_table);
 }
 
-void require_served(const TableModel& model, const std::optional<std::string>& served) {
+void require_own_delivery_table(const TableModel& model, const std::optional<std::string>& served) {
   if (!served) throw_missing_side_table(model, model.delivery_table);
   if (*served != model.table) throw_delivery_table_taken(model, *served);
 }
@@ -136,74 +136,75 @@ void require_served(const TableModel& model, const std::optional<std::string>& s
 /// The tables and notes that `init` creates for a model.
 struct DeliveryTablesPlan {
   DeliveryTablesPlan(Statements& statements, const TableModel& given) {
-    ResolvedTableModel found = describe(statements, given);
+    ResolvedTableModel found = resolve_table_model(statements, given);
     follow_rename(statements, found, true);
-    if (!found.new_name.empty()) rename = {renamed_note(statements.driver(), found.model).name, found.new_name};
+    if (!found.new_name.empty()) rename = {renamed_table_entry(statements.driver(), found.model).name, found.new_name};
     filter = assign_state_to_filter(statements, found.model, found.facts);
     model = std::move(found.model);
     model.delivery_table = filter.delivery_table;
     const std::string_view create = statements.text("create_delivery_table");
     if (RowCopies::are_needed_for(model)) {
-      assumption = statements.driver().dialect->times_of(statements, model, found.facts)->assumption();
+      time_zone_assumption =
+          statements.driver().dialect->times_of(statements, model, found.facts)->time_zone_assumption();
       copies = std::make_unique<RowCopies>(statements, model, found.facts);
       script = AdoptedTable::render_delivery(create, model);
     } else {
-      script = table.emplace(adopted(statements, model, std::move(found.facts))).render_delivery(create);
-      assumption = table->times().assumption();
+      script = table.emplace(make_adopted_table(statements, model, std::move(found.facts))).render_delivery(create);
+      time_zone_assumption = table->times().time_zone_assumption();
     }
   }
 
   TableModel model;
-  FilterState filter;
+  FilterStateLocation filter;
   std::optional<std::pair<std::string, std::string>> rename;  ///< The note to be set, and its value.
   std::optional<AdoptedTable> table;
   std::unique_ptr<RowCopies> copies;
-  std::string script;      ///< Creates the delivery table.
-  std::string assumption;  ///< Says which time zone is assumed, if any.
+  std::string script;                ///< Creates the delivery table.
+  std::string time_zone_assumption;  ///< Says which time zone is assumed, if any.
 };
 
 }  // namespace
 
-ServedTable read_served_table(Statements& statements, const TableModel& given) {
-  ResolvedTableModel found = describe(statements, given, true);
+InitializedTable read_initialized_table(Statements& statements, const TableModel& given) {
+  ResolvedTableModel found = resolve_table_model(statements, given, true);
   follow_rename(statements, found, false);
   TableModel& model = found.model;
   TableFacts& facts = found.facts;
-  FilterState filter = state_of_filter(statements, model);
+  FilterStateLocation filter = state_location_of_filter(statements, model);
   model.delivery_table = filter.delivery_table;
   if (!RowCopies::are_needed_for(model)) {
-    AdoptedTable table = adopted(statements, model, std::move(facts));
-    require_served(model, served_table(statements, model));
+    AdoptedTable table = make_adopted_table(statements, model, std::move(facts));
+    require_own_delivery_table(model, recorded_source_table(statements, model));
     for (Finding& finding : delivery_key_findings(statements, table)) filter.findings.push_back(std::move(finding));
     return {std::move(table), std::move(filter.scope), std::move(filter.findings), nullptr};
   }
   auto copies = std::make_unique<RowCopies>(statements, model, facts);
-  require_served(model, served_table(statements, model));
-  copies->require_current();
+  require_own_delivery_table(model, recorded_source_table(statements, model));
+  copies->require_current_trigger();
   facts = copies->facts();
   if (facts.columns.empty()) throw_missing_side_table(model, copies->table());
-  AdoptedTable table = adopted(statements, copies->model(), std::move(facts), copies->key());
+  AdoptedTable table = make_adopted_table(statements, copies->model(), std::move(facts), copies->key());
   return {std::move(table), std::move(filter.scope), std::move(filter.findings), std::move(copies)};
 }
 
-std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model) {
-  ResolvedTableModel found = describe(statements, model);
+std::pair<TableModel, TableFacts> resolve_model_and_table(Statements& statements, const TableModel& model) {
+  ResolvedTableModel found = resolve_table_model(statements, model);
   return {std::move(found.model), std::move(found.facts)};
 }
 
 bool is_delivery_table_taken(Statements& statements, const TableModel& model) {
-  const ResolvedTableModel found = describe(statements, model);
+  const ResolvedTableModel found = resolve_table_model(statements, model);
   if (!has_table(statements, "waybill_note")) return false;
-  const std::optional<std::string> first = served_table(statements, found.model);
+  const std::optional<std::string> first = recorded_source_table(statements, found.model);
   if (!first) return false;
-  const std::string owner = renamed_note(statements.driver(), found.model).find(statements).value_or(*first);
+  const std::string owner = renamed_table_entry(statements.driver(), found.model).find(statements).value_or(*first);
   return owner != found.model.table && !seems_renamed(statements, found, owner);
 }
 
-std::vector<std::string> tables_of(Statements& statements, const TableModel& given) {
-  ResolvedTableModel found = describe(statements, given);
+std::vector<std::string> tables_of_mapping(Statements& statements, const TableModel& given) {
+  ResolvedTableModel found = resolve_table_model(statements, given);
   follow_rename(statements, found, false);
-  const std::string delivery = state_of_filter(statements, found.model).delivery_table;
+  const std::string delivery = state_location_of_filter(statements, found.model).delivery_table;
   // The rows of all filters are in one table, and their subscriptions in others, so their states belong together.
   std::vector<std::string> tables{delivery};
   for (const std::string& other : delivery_tables_of_filters(statements, found.model))
@@ -218,27 +219,27 @@ std::vector<std::string> tables_of(Statements& statements, const TableModel& giv
 }
 
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
-                            const MissingOf& missing_of,
+                            const FindMissingObjects& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once,
                             const std::function<bool()>& excuses_jobs) {
   const auto create = [&](const TableModel& given) {
     at_once([&] {
       const DeliveryTablesPlan plan(statements, given);
-      const auto served = served_table(statements, plan.model);
-      if (served) require_served(plan.model, served);
-      const std::string_view functions = statements.driver().text(kFunctions);
+      const auto served = recorded_source_table(statements, plan.model);
+      if (served) require_own_delivery_table(plan.model, served);
+      const std::string_view functions = statements.driver().text(kFunctionsScriptName);
       if (!functions.empty() && first_integer(statements.named("adopted_has_functions")) != 1)
         statements.driver().execute(std::string(functions), "create the functions that read existing tables");
       make_parts(statements, missing_of(plan.script), served ? log : LogSink{});
       if (plan.copies) plan.copies->create(!served, log);
-      if (plan.table) fit_delivery_key(statements, *plan.table, log);
-      if (plan.table) KeyReuse::start(statements, *plan.table);
+      if (plan.table) alter_delivery_key_types(statements, *plan.table, log);
+      if (plan.table) KeyReuseDetector::start(statements, *plan.table);
       if (plan.rename) statements.set_note(plan.rename->first, plan.rename->second);
       if (!plan.filter.note.empty()) statements.set_note(plan.filter.note_name, plan.filter.note);
-      served_table_note(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
-      if (log && !plan.filter.remarks.empty())
-        log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.remarks);
-      if (log && !plan.assumption.empty()) log(LogLevel::info, plan.assumption);
+      source_table_entry(statements.driver(), plan.model.delivery_table).write(statements, plan.model.table);
+      if (log && !plan.filter.decision_message.empty())
+        log(LogLevel::warning, "the filter " + plan.model.filter + " " + plan.filter.decision_message);
+      if (log && !plan.time_zone_assumption.empty()) log(LogLevel::info, plan.time_zone_assumption);
     });
   };
   try {
@@ -259,10 +260,10 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
            ";\n\n";
   };
   const auto served = [&](const TableModel& model) {
-    return note(served_table_note(driver, model.delivery_table).name, "'" + model.table + "'");
+    return note(source_table_entry(driver, model.delivery_table).name, "'" + model.table + "'");
   };
   const TableModel& message = *known_table("biz_message_event");
-  std::string text(driver.text(kFunctions));
+  std::string text(driver.text(kFunctionsScriptName));
   text += (text.empty() ? "" : "\n\n") + AdoptedTable::render_delivery(driver.text("create_delivery_table"), message) +
           "\n\n" + served(message);
   if (!chosen || chosen->table == message.table) return text;
@@ -275,7 +276,8 @@ std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
     text += note(plan.filter.note_name, driver.dialect->text_from_hex(hex_digits_of(plan.filter.note)));
   text += served(plan.model);
   if (plan.copies)
-    text += note(plan.copies->fields_note(), driver.dialect->text_from_hex(hex_digits_of(plan.copies->fields_text())));
+    text += note(plan.copies->field_map_entry_name(),
+                 driver.dialect->text_from_hex(hex_digits_of(plan.copies->field_map_entry_text())));
   return text;
 }
 

@@ -17,11 +17,11 @@
 namespace waybill::backends {
 namespace {
 
-constexpr Pacing kSearchPacing{10, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
-constexpr Pacing kComparisonPacing{10, Duration{0}, std::chrono::seconds{5}};
-constexpr std::size_t kRowsJudgedAtStart = 1000;
-constexpr std::size_t kPageOfAggregate = 1000;
-constexpr std::size_t kMostUnmarked = 10000;
+constexpr Pacing kFullScanPacing{10, std::chrono::milliseconds{200}, std::chrono::seconds{5}};
+constexpr Pacing kReplacedRowCheckPacing{10, Duration{0}, std::chrono::seconds{5}};
+constexpr std::size_t kRowsValidatedAtStart = 1000;
+constexpr std::size_t kAggregateSearchPageRows = 1000;
+constexpr std::size_t kMaxIdsWithoutFanOutRecord = 10000;
 
 std::vector<KeyValue> read_key(const Statement& row) {
   std::vector<KeyValue> key;
@@ -33,34 +33,34 @@ std::vector<KeyValue> read_key(const Statement& row) {
 }
 
 /// Describes one row of the query `adopted_bad_rows`: a problem, how many rows have it, and the key of one of them.
-std::string read_bad_rows(const Statement& row) {
+std::string describe_invalid_rows(const Statement& row) {
   const std::string which = row.integer(1) == 1 ? "the row" : std::to_string(row.integer(1)) + " rows, as that";
   return std::string(row.text(0)) + " in " + which + " with key " + row.optional_text(2).value_or("NULL");
 }
 
 }  // namespace
 
-AdoptedStore::AdoptedStore(const Driver& driver, ServedTable served, Setting setting)
+AdoptedStore::AdoptedStore(const Driver& driver, InitializedTable served, OpenOptions setting)
     : Table({.name = served.scope,
              .archive = served.table.has_archive(),
-             .bounded = setting.has_bounds && served.table.has_archive(),  // other tables are the user's
-             .other_writers = false,
+             .bounded = setting.has_size_limits && served.table.has_archive(),  // other tables are the user's
+             .has_external_writers = false,
              .search_writes = true,
              .signed_ids = served.table.has_signed_ids(),
-             .late_ids = !served.table.key_is_id()}),
+             .assigns_ids_on_discovery = !served.table.key_is_id()}),
       table_(std::move(served.table)),
       filter_findings_(std::move(served.findings)),
       copies_(std::move(served.copies)),
       log_(std::move(setting.log)),
-      searches_(kSearchPacing, stopwatch_of(setting.clock)),
-      comparisons_(kComparisonPacing, stopwatch_of(setting.clock)),
-      rows_(driver, table_.delivery_texts()),
+      full_scan_pacer_(kFullScanPacing, stopwatch_of(setting.clock)),
+      replaced_row_check_pacer_(kReplacedRowCheckPacing, stopwatch_of(setting.clock)),
+      rows_(driver, table_.delivery_table_texts()),
       upkeep_(driver, table_.upkeep_texts(served.scope)) {
   if (!setting.writable) return;
   // The UPDATE is prepared here, so that a column that can't be written is reported when the store is opened.
   (void)rows_.get_list(text("adopted_show"), 1);
   if (!driver.text("adopted_try_show").empty()) named("adopted_try_show").run();
-  if (setting.has_bounds && !traits().bounded && log_)
+  if (setting.has_size_limits && !traits().bounded && log_)
     log_(LogLevel::warning,
          "max_events and max_bytes do not hold for " + table_.name() + ", which your own programs fill");
 }
@@ -70,11 +70,11 @@ Statements& AdoptedStore::view(View which) {
   return views_.at(which);
 }
 
-std::optional<Table::Existing> AdoptedStore::existing() const {
+std::optional<Table::ApplicationTable> AdoptedStore::existing() const {
   if (table_.has_archive()) return std::nullopt;
-  if (copies_) return Existing{copies_->original().name, copies_->key().front(), true};
-  const char* status = table_.has("publish_status") ? "publish_status" : "published_time";
-  return Existing{table_.facts().name, table_.model().columns.at(status), false};
+  if (copies_) return ApplicationTable{copies_->original().name, copies_->key().front(), true};
+  const char* status = table_.maps_field("publish_status") ? "publish_status" : "published_time";
+  return ApplicationTable{table_.facts().name, table_.model().columns.at(status), false};
 }
 
 Statements& AdoptedStore::require(Use use) {
@@ -83,31 +83,33 @@ Statements& AdoptedStore::require(Use use) {
 }
 
 std::string_view AdoptedStore::text(std::string_view name) {
-  std::string& kept = texts_[name];
+  std::string& kept = rendered_sql_by_name_[name];
   if (kept.empty()) kept = table_.render(rows_.text(name));
   return kept;
 }
 
-Statement& AdoptedStore::finished_rows(std::string_view name, const KeyBounds& range, Timestamp before,
-                                       std::size_t limit) {
-  std::string free = unowed(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
+Statement& AdoptedStore::finished_rows_query(std::string_view name, const KeyBounds& range, Timestamp before,
+                                             std::size_t limit) {
+  std::string free = not_needed_condition(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
   if (!free.empty() && !table_.key_is_id())
     free = "(SELECT 1 FROM {delivery} AS d WHERE {link} AND NOT (" + free + ")) IS NULL";
   // If the highest key were given again, its mark would hide the new event.
   if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
-  return search_within(*this, {rows_, text(name), table_.render(free), table_.bounded_key()}, range, before, limit);
+  return bind_key_range_query(*this, {rows_, text(name), table_.render(free), table_.range_key_columns()}, range,
+                              before, limit);
 }
 
-Statement* AdoptedStore::finish_times(const KeyBounds& range, std::size_t limit) {
+Statement* AdoptedStore::finish_times_query(const KeyBounds& range, std::size_t limit) {
   if (traits().archive) return nullptr;
   table_.require_finished_time();
-  return &search_within(*this, {rows_, text("adopted_finish_times"), {}, table_.bounded_key()}, range, {}, limit);
+  return &bind_key_range_query(*this, {rows_, text("adopted_finish_times"), {}, table_.range_key_columns()}, range, {},
+                               limit);
 }
 
-std::optional<std::vector<std::int64_t>> AdoptedStore::unmarked_rows() {
+std::optional<std::vector<std::int64_t>> AdoptedStore::ids_without_fan_out_record() {
   if (!table_.key_is_id()) return std::nullopt;
-  return integers(named("adopted_unmarked").add(traits().name, kMostUnmarked));
+  return integers(named("adopted_unmarked").add(traits().name, kMaxIdsWithoutFanOutRecord));
 }
 
 std::optional<Timestamp> AdoptedStore::latest_change() {
@@ -119,14 +121,15 @@ std::optional<Timestamp> AdoptedStore::latest_change() {
 std::size_t AdoptedStore::count_finished(const KeyBounds& range, Timestamp before, std::size_t most) {
   table_.require_finished_time();
   return static_cast<std::size_t>(
-      first_integer(finished_rows("adopted_count_finished", range, before, most)).value_or(0));
+      first_integer(finished_rows_query("adopted_count_finished", range, before, most)).value_or(0));
 }
 
 // The search locks what it finds, so a row that was set to pending meanwhile is not among it.
 std::size_t AdoptedStore::remove_finished(const KeyBounds& range, Timestamp before, std::size_t limit) {
   table_.require_finished_time();
   if (has_subscriptions(rows_, traits().name)) lock_subscriptions(*this);  // No replay may queue a row meanwhile.
-  std::vector<std::vector<KeyValue>> keys = rows_of(finished_rows("adopted_finished", range, before, limit), read_key);
+  std::vector<std::vector<KeyValue>> keys =
+      rows_of(finished_rows_query("adopted_finished", range, before, limit), read_key);
   if (copies_) {
     std::vector<std::int64_t> ids;
     for (const std::vector<KeyValue>& key : keys) ids.push_back(std::stoll(key.front().text));
@@ -183,7 +186,7 @@ std::vector<std::string> AdoptedStore::mapping_warnings() {
     warnings.push_back(table_.name() + " has unfinished rows, but no row satisfies the filter " + model.filter +
                        "; to deliver them, say which with `filter` in [table]");
   const std::string type(detail::kContentTypeField);
-  if (table_.has("event_payload") && !table_.has(type) && !model.constants.contains(type) &&
+  if (table_.maps_field("event_payload") && !table_.maps_field(type) && !model.constants.contains(type) &&
       !model.paths.contains(type)) {
     const TableFacts::Column& payload = *table_.facts().column(model.columns.at("event_payload"));
     if (contains(payload.type, "blob") || contains(payload.type, "binary") || payload.type == "bytea")
@@ -201,7 +204,7 @@ void AdoptedStore::check_at_start(const LogSink& log) {
     if (finding.level == Finding::Level::warning)
       log(LogLevel::warning, finding.detail + "; better: " + finding.advice);
   for (const std::string& warning : mapping_warnings()) log(LogLevel::warning, warning);
-  if (const Finding rows = row_finding(kRowsJudgedAtStart); rows.level != Finding::Level::ok)
+  if (const Finding rows = undeliverable_rows_finding(kRowsValidatedAtStart); rows.level != Finding::Level::ok)
     log(LogLevel::warning, rows.detail + "; " + rows.advice);
 }
 
@@ -209,39 +212,39 @@ std::vector<Finding> AdoptedStore::findings() {
   std::vector<Finding> findings = table_findings();
   for (Finding& finding : table_.times().findings()) findings.push_back(std::move(finding));
   // writer_findings() checks the newest rows for missing copies. Only if it finds none is the whole table checked.
-  if (copies_ && copies_->finding(kRowsJudgedAtStart).level == Finding::Level::ok)
+  if (copies_ && copies_->finding(kRowsValidatedAtStart).level == Finding::Level::ok)
     findings.push_back(copies_->finding(std::numeric_limits<std::int64_t>::max()));
   findings.push_back(checked("rows", [&]() -> Finding {
     if (const auto status = unknown_status())
       return {Finding::Level::warning, "rows",
               table_.name() + " has rows with status '" + *status + "': no relay will start",
               "mend them, or say in [table.status] what it means"};
-    return row_finding(std::numeric_limits<std::int64_t>::max());
+    return undeliverable_rows_finding(std::numeric_limits<std::int64_t>::max());
   }));
   return findings;
 }
 
 std::vector<Finding> AdoptedStore::writer_findings() {
   std::vector<Finding> findings = filter_findings_;
-  if (copies_) findings.push_back(copies_->finding(kRowsJudgedAtStart));
+  if (copies_) findings.push_back(copies_->finding(kRowsValidatedAtStart));
   std::erase_if(findings, [](const Finding& one) { return one.level == Finding::Level::ok; });
   return findings;
 }
 
-Finding AdoptedStore::row_finding(std::int64_t among) {
-  const std::string told = list_of(rows_of(named("adopted_bad_rows").add(among), read_bad_rows), "; ");
+Finding AdoptedStore::undeliverable_rows_finding(std::int64_t among) {
+  const std::string told = list_of(rows_of(named("adopted_bad_rows").add(among), describe_invalid_rows), "; ");
   if (told.empty()) return {Finding::Level::ok, "rows", "each unfinished row can be an event", {}};
   return {Finding::Level::warning, "rows", table_.name() + " has rows that can't be delivered: " + told,
           "mend them; then `waybill retry --status dead` gives all dead events a fresh start"};
 }
 
 std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
-  if (append_text_.empty()) append_text_ = table_.append_text();
+  if (insert_event_sql_.empty()) insert_event_sql_ = table_.insert_event_sql();
   const Timestamp time = now();
   std::vector<AppendResult> results;
   for (const NewEvent& event : batch.events) {
-    Statement& row = rows_.get(append_text_);
-    for (const AdoptedTable::Value& value : table_.appended(event, time))
+    Statement& row = rows_.get(insert_event_sql_);
+    for (const AdoptedTable::Value& value : table_.insert_values(event, time))
       std::visit([&](const auto& one) { row.add(one); }, value);
     bool inserted = insert(row, event);
     std::optional<Event> stored = find(event.event_no);
@@ -251,7 +254,7 @@ std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
       stored = std::move(archived);
       inserted = false;
     }
-    results.push_back(table_.judged(inserted, stored, event));
+    results.push_back(table_.append_result_of(inserted, stored, event));
   }
   return results;
 }
@@ -260,7 +263,7 @@ std::optional<Event> AdoptedStore::find(std::string_view event_no) {
   // Where no event has exactly this number, TABLE:KEY without a suffix finds the newest event with that key.
   const bool names_generation = table_.is_numbered_by_key() &&
                                 contains(event_no.substr(std::min(event_no.size(), table_.model().table.size())), "@");
-  for (const auto& [which, parameter] : table_.places_of(event_no)) {
+  for (const auto& [which, parameter] : table_.lookups_for_event_no(event_no)) {
     std::optional<Event> found;
     for (Event& event : rows_of(view(which).named("adopted_find").add(parameter), read_event)) {
       if (event.event_no == event_no) return std::move(event);
@@ -280,33 +283,33 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
 
 ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   constexpr std::chrono::milliseconds kAfterLockOut{20};
-  constexpr std::size_t kMostPassedOver = 256;
-  const bool is_full_scan = std::exchange(full_scan_, request.full_scan) != request.full_scan;
+  constexpr std::size_t kMaxSkippedRowsPerClaim = 256;
+  const bool is_full_scan = std::exchange(last_full_scan_request_, request.full_scan) != request.full_scan;
   if (is_full_scan)
-    for (Pacer* pacer : {&searches_, &comparisons_}) pacer->make_due();
-  const bool more = bring_in(request, is_full_scan);
+    for (Pacer* pacer : {&full_scan_pacer_, &replaced_row_check_pacer_}) pacer->make_due();
+  const bool more = register_before_claim(request, is_full_scan);
   ClaimResult result;
   result.more = more;
   // A small claim, such as a probe, looks past deleted rows. With a commit for each, it would never catch up with a
   // full buffer that drops them.
-  for (std::size_t looked = 0; result.events.empty() && looked < kMostPassedOver;) {
+  for (std::size_t looked = 0; result.events.empty() && looked < kMaxSkippedRowsPerClaim;) {
     ClaimResult scanned = scan();
-    looked += scanned.events.empty() ? kMostPassedOver : scanned.events.size();
-    result = finished(std::move(scanned), result.more);
+    looked += scanned.events.empty() ? kMaxSkippedRowsPerClaim : scanned.events.size();
+    result = finalize_claim(std::move(scanned), result.more);
   }
-  has_enough_ = result.events.size() == request.limit;
-  result.dead = std::exchange(dead_, {});
-  set_repetitions_aside(*this, result);
+  was_last_claim_full_ = result.events.size() == request.limit;
+  result.dead = std::exchange(unreported_dead_events_, {});
+  remove_archived_duplicates(*this, result);
   const auto rescan_in = [&](Duration wait) { result.rescan_in = std::min(wait, result.rescan_in.value_or(wait)); };
-  if (was_locked_out_)
+  if (was_registration_locked_)
     rescan_in(kAfterLockOut);
-  else if (may_have_missed_)
-    rescan_in(searches_.left());
+  else if (may_have_missed_rows_)
+    rescan_in(full_scan_pacer_.left());
   return result;
 }
 
 std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit,
-                                                  const Ask& ask) {
+                                                  const ListEvents& ask) {
   (void)discover(true);
   // A number that is NULL or bytes in its row is found by find() only.
   std::optional<Event> numbered;
@@ -319,34 +322,35 @@ std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command co
   Page page;
   page.payloads = false;
   for (bool more = true; more && chosen.size() < limit;) {
-    page.limit = numbered ? kPageOfAggregate : limit - chosen.size();
+    page.limit = numbered ? kAggregateSearchPageRows : limit - chosen.size();
     std::vector<Event> events = ask(filter, page);
     more = events.size() == page.limit;
     if (more) page.after_id = events.back().id;
     if (numbered) std::erase_if(events, [&](const Event& event) { return event.id != numbered->id; });
     if (command == Command::requeue) {
-      rows_.run_for(text("adopted_refresh"), ids_of(events));
-      for (const Event& unfit : give_up_flawed())
+      rows_.run_for_ids(text("adopted_refresh"), ids_of(events));
+      for (const Event& unfit : mark_invalid_rows_dead())
         std::erase_if(events, [&](const Event& event) { return event.id == unfit.id; });
     }
     std::move(events.begin(), events.end(), std::back_inserter(chosen));
   }
   // The chosen events may lie far back in a backlog. Rows must be registered in order, so all earlier ones are, too.
-  if (!complete_ && table_.key_is_id() && !chosen.empty())
+  if (!is_backlog_registered_ && table_.key_is_id() && !chosen.empty())
     (void)register_rows(ClaimRequest{}.lease, std::numeric_limits<std::int32_t>::max(), {.last = chosen.back().id});
   return ids_of(chosen);
 }
 
 /// Completes a claim. The payload is read from the application's row, so an empty one means that the row was deleted or
 /// is no longer to be sent. Such an event is removed from the result and from the delivery table.
-ClaimResult AdoptedStore::finished(ClaimResult claimed, bool more) {
+ClaimResult AdoptedStore::finalize_claim(ClaimResult claimed, bool more) {
   std::vector<std::int64_t> withdrawn;
   std::vector<std::int64_t> held;
   for (const Event& event : claimed.events) (event.event_payload.empty() ? withdrawn : held).push_back(event.id);
-  forget(withdrawn);
+  delete_delivery_rows(withdrawn);
   // Another row may have the key by now.
-  may_have_missed_ = may_have_missed_ || !withdrawn.empty();
-  const std::vector<std::int64_t> refused = table_.shows_claims() ? show_or_give_up(held) : std::vector<std::int64_t>{};
+  may_have_missed_rows_ = may_have_missed_rows_ || !withdrawn.empty();
+  const std::vector<std::int64_t> refused =
+      table_.writes_back_claims() ? write_back_or_mark_dead(held) : std::vector<std::int64_t>{};
   const std::size_t left_out = std::erase_if(
       claimed.events, [&](const Event& event) { return event.event_payload.empty() || is_among(refused, event.id); });
   claimed.more = claimed.more || more || left_out != 0;
@@ -356,7 +360,7 @@ ClaimResult AdoptedStore::finished(ClaimResult claimed, bool more) {
 std::vector<MissingPart> AdoptedStore::needed(std::vector<MissingPart> parts) const {
   const TableModel& model = table_.model();
   const auto is_beside = [&](const std::string& table) {
-    return is_message_table(model) && std::any_of(kMessageTables.begin(), kMessageTables.end(),
+    return is_message_table(model) && std::any_of(kJobSideTableNames.begin(), kJobSideTableNames.end(),
                                                   [&](const auto& names) { return names.second == table; });
   };
   std::erase_if(parts, [&](const MissingPart& part) {

@@ -13,20 +13,21 @@
 namespace waybill::backends {
 
 /// An adopted table with what `init` has set up for it.
-struct ServedTable {
+struct InitializedTable {
   AdoptedTable table;
-  std::string scope;                  ///< FilterState::scope
+  std::string scope;                  ///< FilterStateLocation::scope
   std::vector<Finding> findings;      ///< About the filter, and the key in the delivery table.
   std::unique_ptr<RowCopies> copies;  ///< If it is there, `table` is the table of copies.
 };
 
 /// Reads the table's definition. Throws StorageError `schema` if Waybill can't deliver from it, or if `waybill init`
 /// has not created a delivery table for this very table.
-[[nodiscard]] ServedTable read_served_table(Statements& statements, const TableModel& model);
+[[nodiscard]] InitializedTable read_initialized_table(Statements& statements, const TableModel& model);
 
 /// Returns the model with its layout resolved and its names spelt as in the table, and that table. It needs nothing of
 /// `waybill init`. Throws StorageError `schema` if the two do not fit.
-[[nodiscard]] std::pair<TableModel, TableFacts> read_fitting_model(Statements& statements, const TableModel& model);
+[[nodiscard]] std::pair<TableModel, TableFacts> resolve_model_and_table(Statements& statements,
+                                                                        const TableModel& model);
 /// Returns whether `init` would refuse the model, because its delivery table serves another table.
 [[nodiscard]] bool is_delivery_table_taken(Statements& statements, const TableModel& model);
 
@@ -40,56 +41,57 @@ struct ServedTable {
 /// so that a relay does not sleep beyond it.
 class AdoptedStore : public Table {
  public:
-  struct Setting {
+  struct OpenOptions {
     bool writable{false};
-    bool has_bounds{false};  ///< The store has bounds, which only the job queue can keep.
+    bool has_size_limits{false};  ///< The store has bounds, which only the job queue can keep.
     LogSink log{};
     const IClock* clock{nullptr};
   };
 
   /// Throws StorageError `denied` when it is to be writable and the user may not write to the table.
-  AdoptedStore(const Driver& driver, ServedTable served, Setting setting);
+  AdoptedStore(const Driver& driver, InitializedTable served, OpenOptions setting);
 
   Statements& rows() final { return rows_; }
   Statements& view(View which) final;
   Statements& upkeep() final { return upkeep_; }
   Statements& require(Use use) final;
-  /// Inserts into the table itself. Throws as AdoptedTable::append_text() and appended().
+  /// Inserts into the table itself. Throws as AdoptedTable::insert_event_sql() and appended().
   std::vector<AppendResult> append(Batch& batch) override;
   std::optional<Event> find(std::string_view event_no) final;
   /// Registers new rows first, and leaves out the events whose rows were deleted or finished by the application.
   ClaimResult claim(const ClaimRequest& request, const Scan& scan) final;
   /// Also finds rows that are not registered yet. For a requeue, the events are read again from their rows, which may
   /// have been corrected. Those that are still invalid stay dead and are left out.
-  std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit, const Ask& ask) final;
+  std::vector<std::int64_t> to_change(EventFilter filter, Command command, std::size_t limit,
+                                      const ListEvents& ask) final;
   /// Checks the table's indexes and times, and reports the rows that can't be delivered.
   std::vector<Finding> findings() final;
-  std::optional<Existing> existing() const final;
+  std::optional<ApplicationTable> existing() const final;
   /// Throws if a row has a status that the mapping does not know, since it would never be delivered. That check walks
   /// an index, so it runs only once. The warnings of findings() go to `log`, if that is set.
   void check_at_start(const LogSink& log) final;
   std::vector<Finding> writer_findings() override;
   /// An event whose row the database refuses to change is dead, with that as its reason.
-  void show(std::span<const std::int64_t> ids) final { (void)show_or_give_up(ids); }
+  void show(std::span<const std::int64_t> ids) final { (void)write_back_or_mark_dead(ids); }
   /// Skips fenced settlements, whose rows may have been changed by hand since.
-  void show_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
+  void write_back_settled(std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) final;
   /// Forgets what was registered since the last commit, because the transaction was rolled back.
   void rolled_back() noexcept final {
-    complete_ = has_enough_ = false;
-    dead_.clear();
-    chunk_ = (chunk_ + 3) / 4;  // the disk may have had no room for so many
+    is_backlog_registered_ = was_last_claim_full_ = false;
+    unreported_dead_events_.clear();
+    registration_chunk_rows_ = (registration_chunk_rows_ + 3) / 4;  // the disk may have had no room for so many
   }
-  void note_commit() noexcept final { may_have_missed_ = true; }
+  void note_commit() noexcept final { may_have_missed_rows_ = true; }
   std::string schema() final { return table_.render_delivery(rows_.text("create_delivery_table")); }
   /// Keeps the parts of the table itself, its delivery table, its archive and daily counts, and the subscriptions.
   std::vector<MissingPart> needed(std::vector<MissingPart> parts) const final;
   bool discover(bool waits) final;
-  std::optional<std::vector<std::int64_t>> unmarked_rows() final;
+  std::optional<std::vector<std::int64_t>> ids_without_fan_out_record() final;
   std::size_t remove_finished(const KeyBounds& range, Timestamp before, std::size_t limit) override;
   std::optional<Timestamp> latest_change() final;
   std::size_t count_finished(const KeyBounds& range, Timestamp before, std::size_t most) final;
-  std::size_t bound_columns() const final { return table_.bounded_key().size(); }
-  Statement* finish_times(const KeyBounds& range, std::size_t limit) final;
+  std::size_t range_key_column_count() const final { return table_.range_key_columns().size(); }
+  Statement* finish_times_query(const KeyBounds& range, std::size_t limit) final;
   std::size_t redate(const WrongTimes& wrong, Timestamp time, std::size_t most) final;
 
  protected:
@@ -98,8 +100,8 @@ class AdoptedStore : public Table {
   [[nodiscard]] std::string_view text(std::string_view name);
   [[nodiscard]] Statement& named(std::string_view name) { return rows_.get(text(name)); }
   /// Binds a query for the finished rows within `range`, leaving out those that a subscription still needs.
-  [[nodiscard]] Statement& finished_rows(std::string_view name, const KeyBounds& range, Timestamp before,
-                                         std::size_t limit);
+  [[nodiscard]] Statement& finished_rows_query(std::string_view name, const KeyBounds& range, Timestamp before,
+                                               std::size_t limit);
   [[nodiscard]] std::int64_t newest_key() { return rows_.integer(text("adopted_newest_key")); }
 
  private:
@@ -109,7 +111,7 @@ class AdoptedStore : public Table {
 
   /// Locks an existing metadata entry until the transaction ends. Returns false if another transaction holds it. A
   /// database that has one writer at a time has nothing to do.
-  [[nodiscard]] virtual bool lock_note(const std::string& /*name*/, bool /*waits*/) { return true; }
+  [[nodiscard]] virtual bool lock_metadata_entry(const std::string& /*name*/, bool /*waits*/) { return true; }
   /// Returns whether an UPDATE has failed because a constraint or a trigger refused a row.
   [[nodiscard]] virtual bool is_refusal(const StorageError& error) const { return error.code() == ErrorCode::invalid; }
   /// Returns false if a refusal has rolled back the whole transaction, and not only its statement.
@@ -121,65 +123,65 @@ class AdoptedStore : public Table {
   [[nodiscard]] std::vector<std::string> mapping_warnings();
   /// Returns the status of some row that the mapping does not know, or nullopt if there is no such row.
   [[nodiscard]] std::optional<std::string> unknown_status();
-  void forget(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
+  void delete_delivery_rows(std::span<const std::int64_t> ids) { rows_.remove(rows_.text("delete_rows"), ids); }
   /// Reports the invalid rows within the first `among` unfinished ones.
-  [[nodiscard]] Finding row_finding(std::int64_t among);
-  [[nodiscard]] ClaimResult finished(ClaimResult claimed, bool more);
+  [[nodiscard]] Finding undeliverable_rows_finding(std::int64_t among);
+  [[nodiscard]] ClaimResult finalize_claim(ClaimResult claimed, bool more);
 
   // Adding rows to the delivery table, and removing them: adopted_registration.cpp. The first two functions return
   // whether unregistered rows may remain.
   /// Limits a search to some keys. It applies only where the key is the event id.
   struct KeyRange {
-    std::optional<std::int64_t> behind{};
+    std::optional<std::int64_t> after_key{};
     std::optional<std::int64_t> last{};
   };
-  bool bring_in(const ClaimRequest& request, bool waits);
-  bool look_at_all(const ClaimRequest& request);
+  bool register_before_claim(const ClaimRequest& request, bool waits);
+  bool scan_all_and_register(const ClaimRequest& request);
   [[nodiscard]] bool lock_registration(bool waits);
   /// Returns the last key of the next chunk of unregistered pending rows, or nullopt if less than a chunk is left.
-  [[nodiscard]] std::optional<std::int64_t> end_of_next_part();
+  [[nodiscard]] std::optional<std::int64_t> last_key_of_next_chunk();
   /// Binds the parameter of the fragment {up_to}, if that has one.
-  Statement& add_last_key(Statement& statement, const KeyRange& range) const;
+  Statement& bind_upper_key_bound(Statement& statement, const KeyRange& range) const;
   /// Registers the first `most` unregistered rows in the range, and returns how many there were.
   std::size_t register_rows(Duration lease, std::size_t most, KeyRange range);
-  void tidy();
+  void delete_obsolete_deliveries();
   /// Deletes the delivery rows whose ids `search` returns, and returns the ids that it has deleted.
-  std::vector<std::int64_t> forget_found(const std::function<std::vector<std::int64_t>()>& search);
-  void forget_replaced(const KeyRange& range);
+  std::vector<std::int64_t> lock_and_delete_deliveries(const std::function<std::vector<std::int64_t>()>& search);
+  void delete_replaced_deliveries(const KeyRange& range);
   /// Marks as dead, and returns, the rows that this transaction has found invalid while registering or refreshing them.
-  std::vector<Event> give_up_flawed();
+  std::vector<Event> mark_invalid_rows_dead();
 
   // Writing the delivery state back to the application's rows: adopted_show.cpp.
   /// Returns those that were refused.
-  std::vector<std::int64_t> show_or_give_up(std::span<const std::int64_t> ids, bool are_settled = false);
+  std::vector<std::int64_t> write_back_or_mark_dead(std::span<const std::int64_t> ids, bool are_settled = false);
   /// Writes one event's state back. Returns the database's reason if it refuses that, and otherwise nullopt.
-  std::optional<std::string> refusal_of(std::int64_t id);
-  void give_up_refused(std::int64_t id, const std::string& why);
+  std::optional<std::string> try_write_back(std::int64_t id);
+  void mark_refused_row_dead(std::int64_t id, const std::string& why);
   /// A row of adopted_flawed or adopted_given_up.
-  [[nodiscard]] static Event read_dead(const Statement& row);
+  [[nodiscard]] static Event read_dead_event(const Statement& row);
 
   AdoptedTable table_;
   std::vector<Finding> filter_findings_;
   std::unique_ptr<RowCopies> copies_;
   LogSink log_;
-  Pacer searches_;                                 ///< Paces look_at_all().
-  Pacer comparisons_;                              ///< Paces forget_replaced().
-  std::map<std::string_view, std::string> texts_;  ///< by name; their addresses are the statements' keys
-  std::string append_text_;                        ///< made when first needed
+  Pacer full_scan_pacer_;                                         ///< Paces scan_all_and_register().
+  Pacer replaced_row_check_pacer_;                                ///< Paces delete_replaced_deliveries().
+  std::map<std::string_view, std::string> rendered_sql_by_name_;  ///< by name; their addresses are the statements' keys
+  std::string insert_event_sql_;                                  ///< made when first needed
   Statements rows_;
   Statements upkeep_;
   std::map<View, Statements> views_;
-  std::vector<Event> dead_;      ///< Events that died without an attempt. The next claim reports them.
-  bool complete_{false};         ///< everything up to newest_ was registered once
-  std::int64_t newest_{0};       ///< It is used only if the key is the event id.
-  bool may_have_missed_{false};  ///< There was a commit since the last full scan.
-  bool has_enough_{false};       ///< the last claim got all that it asked for
-  bool was_locked_out_{false};   ///< another connection was registering rows when this one wanted to
-  std::size_t chunk_{0};
-  std::uint64_t full_scan_{0};  ///< of the last claim
+  std::vector<Event> unreported_dead_events_;  ///< Events that died without an attempt. The next claim reports them.
+  bool is_backlog_registered_{false};          ///< everything up to highest_registered_key_ was registered once
+  std::int64_t highest_registered_key_{0};     ///< It is used only if the key is the event id.
+  bool may_have_missed_rows_{false};           ///< There was a commit since the last full scan.
+  bool was_last_claim_full_{false};            ///< the last claim got all that it asked for
+  bool was_registration_locked_{false};        ///< another connection was registering rows when this one wanted to
+  std::size_t registration_chunk_rows_{0};
+  std::uint64_t last_full_scan_request_{0};  ///< of the last claim
   // A refusal that rolls back the transaction has to be remembered for the next try.
-  bool shows_singly_{false};
-  std::map<std::pair<std::int64_t, std::int64_t>, std::string> refusals_;  ///< by event and state
+  bool writes_back_row_by_row_{false};
+  std::map<std::pair<std::int64_t, std::int64_t>, std::string> refusal_reasons_;  ///< by event and state
 };
 
 }  // namespace waybill::backends

@@ -15,12 +15,12 @@ namespace {
 using Values = std::vector<std::string>;
 
 /// The optional fields of an event. If the table has no column for one, an appended event must leave it unset.
-constexpr std::array<std::string_view, 6> kLeftOut{"topic",    "routing_key", "event_headers",
-                                                   "trace_id", "remark",      "next_retry_time"};
+constexpr std::array<std::string_view, 6> kOptionalEventFields{"topic",    "routing_key", "event_headers",
+                                                               "trace_id", "remark",      "next_retry_time"};
 
 }  // namespace
 
-TableModel spelt_as_in(const TableFacts& facts, TableModel model) {
+TableModel with_actual_column_names(const TableFacts& facts, TableModel model) {
   if (facts.columns.empty()) refuse_table(model, "there is no such table");
   std::vector<std::string> there;
   for (const TableFacts::Column& one : facts.columns) there.push_back(one.name);
@@ -34,34 +34,34 @@ TableModel spelt_as_in(const TableFacts& facts, TableModel model) {
   if (!model.order.empty()) spell("order", model.order);
   for (std::string& name : model.key) spell("key", name);
   for (const auto& [field, path] : model.paths) {
-    if (field == "event_payload" || model.columns.contains(within(field))) continue;
+    if (field == "event_payload" || model.columns.contains(json_container_key(field))) continue;
     const auto own = model.columns.extract(field);
     std::string theirs = own ? own.mapped() : model.columns.at("event_payload");
-    model.columns.emplace(field == "event_headers" ? field : within(field), std::move(theirs));
+    model.columns.emplace(field == "event_headers" ? field : json_container_key(field), std::move(theirs));
   }
   return model;
 }
 
 AdoptedTable::AdoptedTable(TableModel model, TableFacts facts, std::shared_ptr<const ColumnTimes> times,
                            const Dialect& dialect, std::vector<std::string> original_key)
-    : model_(spelt_as_in(facts, std::move(model))),
+    : model_(with_actual_column_names(facts, std::move(model))),
       facts_(std::move(facts)),
       times_(std::move(times)),
       dialect_(&dialect),
-      named_by_(std::move(original_key)),
-      time_is_status_(model_.status.pending.empty()) {
-  find_paths();
+      user_visible_key_(std::move(original_key)),
+      is_published_time_status_(model_.status.pending.empty()) {
+  resolve_json_path_fields();
   find_key();
   check_status();
   find_indexes();
-  name_parts();
+  build_sql_fragments();
 }
 
 void AdoptedTable::check_status() const {
-  if (time_is_status_ && !mapped("published_time").nullable)
+  if (is_published_time_status_ && !mapped("published_time").nullable)
     refuse_table(model_, "its column '" + mapped("published_time").name +
                              "' can't be NULL, so it does not say which rows are pending; map a publish_status");
-  if (!has("publish_status")) return;
+  if (!maps_field("publish_status")) return;
   const TableFacts::Column& status = mapped("publish_status");
   const bool is_enum = status.type.starts_with("enum");
   const bool number = !is_enum && (contains(status.type, "int") || contains(status.type, "bit"));
@@ -80,7 +80,7 @@ void AdoptedTable::check_status() const {
 // An index that begins with the status finds new rows without reading the delivered ones. It also returns them in order
 // if the ordering column comes next, or if that is the primary key, with which every index implicitly ends.
 void AdoptedTable::find_indexes() {
-  const std::string& status = mapped(status_name()).name;
+  const std::string& status = mapped(status_field_name()).name;
   const std::string& order = model_.order.empty() ? key_.front() : model_.order;
   const bool key_ends_indexes = facts_.primary_key == key_;
   for (const TableFacts::Index& index : facts_.indexes) {
@@ -89,23 +89,23 @@ void AdoptedTable::find_indexes() {
                           (index.columns.size() == 1 && order == key_.front() && key_ends_indexes);
     if (!status_index_.empty() && !in_order) continue;
     status_index_ = index.name;
-    well_served_ = in_order;
+    is_status_index_ordered_ = in_order;
     if (in_order) return;
   }
 }
 
 bool AdoptedTable::has_signed_ids() const { return key_is_id_ && !contains(first_key().type, "unsigned"); }
 
-bool AdoptedTable::shows_claims() const {
+bool AdoptedTable::writes_back_claims() const {
   const auto written_at_claim = {"last_publish_time", "locked_by", "lock_until", "version"};
-  return !model_.status.in_progress.empty() ||
-         std::any_of(written_at_claim.begin(), written_at_claim.end(), [&](const char* one) { return has(one); });
+  return !model_.status.in_progress.empty() || std::any_of(written_at_claim.begin(), written_at_claim.end(),
+                                                           [&](const char* one) { return maps_field(one); });
 }
 
-bool AdoptedTable::has_archive() const { return has_own_times(*dialect_, model_, facts_); }
+bool AdoptedTable::has_archive() const { return has_waybill_time_format(*dialect_, model_, facts_); }
 
-bool AdoptedTable::has_unique_number() const {
-  if (!has("event_no")) return false;
+bool AdoptedTable::has_unique_event_no() const {
+  if (!maps_field("event_no")) return false;
   const Values number{model_.columns.at("event_no")};
   return facts_.primary_key == number ||
          std::any_of(facts_.indexes.begin(), facts_.indexes.end(),
@@ -135,27 +135,28 @@ std::vector<std::pair<std::string_view, AdoptedTable::Value>> AdoptedTable::fiel
           {"update_time", now}};
 }
 
-std::vector<AdoptedTable::Value> AdoptedTable::appended(const NewEvent& event, Timestamp now) const {
+std::vector<AdoptedTable::Value> AdoptedTable::insert_values(const NewEvent& event, Timestamp now) const {
   if (event.id) throw InvalidEvent("id", event.event_no + ": " + name() + " gives its own keys; leave the id out");
   std::vector<Value> values;
   for (auto& [column, value] : fields_of(event, now)) {
-    if (has(column)) values.push_back(value);
-    if (!has(column) && is_among(kLeftOut, column) && !std::holds_alternative<std::nullptr_t>(value))
+    if (maps_field(column)) values.push_back(value);
+    if (!maps_field(column) && is_among(kOptionalEventFields, column) && !std::holds_alternative<std::nullptr_t>(value))
       throw InvalidEvent(std::string(column), event.event_no + ": " + name() + " has no column for " +
                                                   std::string(column) + "; leave it out");
   }
   return values;
 }
 
-AppendResult AdoptedTable::judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const {
+AppendResult AdoptedTable::append_result_of(bool inserted, const std::optional<Event>& stored,
+                                            const NewEvent& event) const {
   if (!stored) throw StorageError(ErrorCode::invalid, event.event_no + ": the row can't be read; is it filtered out?");
   if (inserted) return {AppendStatus::inserted, stored->id, {}};
-  return repetition_of(*stored, as_kept(*stored, event));
+  return repetition_of(*stored, with_stored_unmapped_fields(*stored, event));
 }
 
-NewEvent AdoptedTable::as_kept(const Event& stored, NewEvent event) const {
+NewEvent AdoptedTable::with_stored_unmapped_fields(const Event& stored, NewEvent event) const {
   const auto keep = [&](const char* name, auto& field, const auto& other) {
-    if (!has(name)) field = other;
+    if (!maps_field(name)) field = other;
   };
   keep("aggregate_type", event.aggregate_type, stored.aggregate_type);
   keep("aggregate_id", event.aggregate_id, stored.aggregate_id);
@@ -196,10 +197,10 @@ void AdoptedTable::require(Table::Use use) const {
 
 std::vector<Finding> AdoptedTable::findings(std::string_view plan) const {
   using Level = Finding::Level;
-  const std::string status = mapped(status_name()).name;
+  const std::string status = mapped(status_field_name()).name;
   const std::string order = model_.order.empty() ? key_.front() : model_.order;
   const std::string index =
-      dialect_->traits().index_names_per_table ? "idx_waybill" : identifier_of("idx_waybill_" + model_.table);
+      dialect_->traits().index_names_per_table ? "idx_waybill" : to_unquoted_identifier("idx_waybill_" + model_.table);
   const std::string create = "CREATE INDEX " + index + " ON " + dialect_->quoted_table(facts_.name) + " (" +
                              dialect_->quoted(status) + ", " + dialect_->quoted(order) + ")";
   std::vector<Finding> findings;
@@ -212,10 +213,11 @@ std::vector<Finding> AdoptedTable::findings(std::string_view plan) const {
          name() + " has no index that begins with " + status + ": each search for new rows reads the whole table",
          create});
   else
-    findings.push_back({Level::ok,
-                        "claim-index",
-                        serving + " finds new rows" + (well_served_ ? ", in order" : ", which are then sorted"),
-                        {}});
+    findings.push_back(
+        {Level::ok,
+         "claim-index",
+         serving + " finds new rows" + (is_status_index_ordered_ ? ", in order" : ", which are then sorted"),
+         {}});
   if (!key_is_id_ && model_.order.empty() && !contains(column(key_.back())->type, "int"))
     findings.push_back(
         {Level::warning, "order",

@@ -26,7 +26,7 @@ namespace waybill::backends {
 
 /// Returns the model with its column names in the table's letter case. A column that holds a field within its JSON is
 /// listed under within(). Throws StorageError `schema` if a column is missing.
-[[nodiscard]] TableModel spelt_as_in(const TableFacts& facts, TableModel model);
+[[nodiscard]] TableModel with_actual_column_names(const TableFacts& facts, TableModel model);
 /// The columns that tell the table's rows apart. Throws StorageError `schema` when there are none.
 [[nodiscard]] std::vector<std::string> key_of(const TableFacts& facts, const TableModel& model);
 
@@ -48,36 +48,39 @@ class AdoptedTable {
   [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
   /// Returns the key's columns as SQL, in the order of their index, or none if a range of them can't be searched.
-  [[nodiscard]] const std::vector<std::string>& bounded_key() const noexcept { return bounded_key_; }
+  [[nodiscard]] const std::vector<std::string>& range_key_columns() const noexcept { return range_key_columns_; }
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
   [[nodiscard]] const ColumnTimes& times() const noexcept { return *times_; }
   /// The key is the id, and may be negative.
   [[nodiscard]] bool has_signed_ids() const;
   /// Rows of the table change when their events are claimed.
-  [[nodiscard]] bool shows_claims() const;
-  [[nodiscard]] bool has(std::string_view column) const { return model_.columns.count(std::string(column)) != 0; }
+  [[nodiscard]] bool writes_back_claims() const;
+  [[nodiscard]] bool maps_field(std::string_view column) const {
+    return model_.columns.count(std::string(column)) != 0;
+  }
   /// The table has a unique event number: events can be appended, and compared with what is there.
-  [[nodiscard]] bool has_unique_number() const;
+  [[nodiscard]] bool has_unique_event_no() const;
   /// Returns whether the table has an archive and daily counts. Only biz_message_event has them, and in SQLite only if
   /// its times are in Waybill's format.
   [[nodiscard]] bool has_archive() const;
-  /// An INSERT of one event with the columns that the table has; appended() gives its values in order. Throws
+  /// An INSERT of one event with the columns that the table has; insert_values() gives its values in order. Throws
   /// StorageError `invalid` when the table has no unique event number.
-  [[nodiscard]] std::string append_text() const;
+  [[nodiscard]] std::string insert_event_sql() const;
   using Value = std::variant<std::nullptr_t, std::int64_t, std::string_view, Timestamp>;
   /// Throws InvalidEvent for a field that is set and has no column. The values refer to the event.
-  [[nodiscard]] std::vector<Value> appended(const NewEvent& event, Timestamp now) const;
+  [[nodiscard]] std::vector<Value> insert_values(const NewEvent& event, Timestamp now) const;
   /// Returns the result of an append. A duplicate is compared only in the fields that the table stores. Throws
   /// StorageError `invalid` if the row can't be read.
-  [[nodiscard]] AppendResult judged(bool inserted, const std::optional<Event>& stored, const NewEvent& event) const;
+  [[nodiscard]] AppendResult append_result_of(bool inserted, const std::optional<Event>& stored,
+                                              const NewEvent& event) const;
 
   /// Returns the substitutions that make the outbox's queries work on the delivery table.
-  [[nodiscard]] TableTexts delivery_texts() const;
+  [[nodiscard]] TableTexts delivery_table_texts() const;
   /// Returns the views in which to search for this event number, the likeliest first. Each comes with its parameter,
   /// which may be any bytes.
-  [[nodiscard]] std::vector<std::pair<View, std::string>> places_of(std::string_view event_no) const;
+  [[nodiscard]] std::vector<std::pair<View, std::string>> lookups_for_event_no(std::string_view event_no) const;
   /// Returns whether the columns' types allow a row that is not a valid event.
-  [[nodiscard]] bool may_have_flaws() const { return parts_.at("flaw") != "NULL"; }
+  [[nodiscard]] bool may_have_invalid_rows() const { return sql_fragments_.at("flaw") != "NULL"; }
   /// Returns the substitutions that make the outbox's read-only queries work on the join of both tables. Without
   /// key_is_id(), only registered rows have an id.
   [[nodiscard]] TableTexts view_texts(View view) const;
@@ -106,91 +109,95 @@ class AdoptedTable {
 
  private:
   [[nodiscard]] static std::vector<std::pair<std::string_view, Value>> fields_of(const NewEvent& event, Timestamp now);
-  [[nodiscard]] NewEvent as_kept(const Event& stored, NewEvent event) const;
+  [[nodiscard]] NewEvent with_stored_unmapped_fields(const Event& stored, NewEvent event) const;
   void check_status() const;
   void find_indexes();
-  void name_parts();
-  void name_statuses();
-  void name_registration();
+  void build_sql_fragments();
+  void build_status_fragments();
+  void build_registration_fragments();
 
   [[nodiscard]] const TableFacts::Column* column(std::string_view name) const { return facts_.column(name); }
-  [[nodiscard]] std::string own(std::string_view name) const;  ///< `t`.`column`, or empty
+  [[nodiscard]] std::string aliased_column_sql(std::string_view name) const;  ///< `t`.`column`, or empty
   [[nodiscard]] std::string status_literal(const std::string& value) const;
-  [[nodiscard]] std::string status_list(std::initializer_list<const std::vector<std::string>*> values) const;
-  [[nodiscard]] std::string first_of(std::initializer_list<const std::vector<std::string>*> values) const;
+  [[nodiscard]] std::string status_in_condition(std::initializer_list<const std::vector<std::string>*> values) const;
+  [[nodiscard]] std::string first_status_literal(std::initializer_list<const std::vector<std::string>*> values) const;
   [[nodiscard]] std::string now() const { return std::string(dialect_->traits().now); }
 
-  [[nodiscard]] std::string_view status_name() const { return time_is_status_ ? "published_time" : "publish_status"; }
-  [[nodiscard]] std::string constant_of(std::string_view value) const;
+  [[nodiscard]] std::string_view status_field_name() const {
+    return is_published_time_status_ ? "published_time" : "publish_status";
+  }
+  [[nodiscard]] std::string constant_template_sql(std::string_view value) const;
 
   // What a row is known by: adopted_keys.cpp.
   using Column = TableFacts::Column;
   void find_key();
-  void name_key();
-  void name_key_bounds();
+  void build_key_fragments();
+  void build_key_range_fragments();
   [[nodiscard]] const Column& first_key() const { return *column(key_.front()); }
-  [[nodiscard]] std::string key_as_text() const;
+  [[nodiscard]] std::string key_text_sql() const;
   /// Returns SQL for the table's name, followed by the suffix.
-  [[nodiscard]] std::string name_as_text(const std::string& suffix) const;
-  [[nodiscard]] std::string number_by_key() const;
-  [[nodiscard]] std::string generation() const;
-  [[nodiscard]] bool has_number_beside_key() const;
-  [[nodiscard]] bool keeps_fingerprint() const;
+  [[nodiscard]] std::string table_name_literal_sql(const std::string& suffix) const;
+  [[nodiscard]] std::string event_no_from_key_sql() const;
+  [[nodiscard]] std::string generation_suffix_sql() const;
+  [[nodiscard]] bool has_separate_event_no_column() const;
+  [[nodiscard]] bool needs_row_fingerprint() const;
   [[nodiscard]] std::pair<std::string, std::string> fingerprint() const;
-  [[nodiscard]] std::string is_same_row() const;
+  [[nodiscard]] std::string same_row_condition() const;
 
   // Where a field comes from: adopted_fields.cpp.
-  void find_paths();
+  void resolve_json_path_fields();
   /// Returns the field's column or its part of one, or nullptr.
-  [[nodiscard]] const Column* origin(std::string_view name) const;
+  [[nodiscard]] const Column* source_column_of(std::string_view name) const;
   /// Returns the model's constant as plain text, or nothing.
-  [[nodiscard]] std::string setting(std::string_view name) const;
-  [[nodiscard]] std::string time_in_json(std::string_view name) const;
-  [[nodiscard]] std::string content_type_item() const;
-  [[nodiscard]] std::string header_items() const;
+  [[nodiscard]] std::string mapped_constant(std::string_view name) const;
+  [[nodiscard]] std::string json_time_sql(std::string_view name) const;
+  [[nodiscard]] std::string content_type_item_sql() const;
+  [[nodiscard]] std::string header_items_sql() const;
   /// Returns SQL for the payload or the headers, as raw_value.hpp describes it, or nothing if there are no headers.
-  [[nodiscard]] std::string raw(std::string_view name) const;
-  [[nodiscard]] bool passes_delayed() const;
-  [[nodiscard]] std::string ordering_type() const;
+  [[nodiscard]] std::string raw_value_sql(std::string_view name) const;
+  [[nodiscard]] bool delayed_events_skip_order() const;
+  [[nodiscard]] std::string ordering_aggregate_type_sql() const;
   /// Returns whether append() can store an event so that it is read back the same.
-  [[nodiscard]] bool has_plain_fields() const;
+  [[nodiscard]] bool can_round_trip_events() const;
 
   // Values that are not what their column is for: adopted_values.cpp.
   [[nodiscard]] const Column& mapped(std::string_view name) const;
   [[nodiscard]] std::string in_row(const Column& theirs) const { return dialect_->in_row(theirs); }
-  [[nodiscard]] std::string flaw_of_text(std::string_view name) const;
+  [[nodiscard]] std::string invalid_text_cases_sql(std::string_view name) const;
   [[nodiscard]] bool may_be_too_long(std::string_view name) const;
   [[nodiscard]] std::string as_int(const Column& theirs, const std::string& otherwise) const;
-  [[nodiscard]] std::string has_key() const;
-  [[nodiscard]] std::string flaw() const;
-  [[nodiscard]] std::string never_found() const;
+  [[nodiscard]] std::string valid_key_condition() const;
+  [[nodiscard]] std::string invalid_reason_sql() const;
+  [[nodiscard]] std::string undiscoverable_reason_sql() const;
 
-  [[nodiscard]] std::string content(std::string_view name) const;  ///< a column of ours, from the table's row
-  [[nodiscard]] std::string state(std::string_view name) const;    ///< the same, from the delivery row if there is one
-  [[nodiscard]] std::string seen_status() const;
-  [[nodiscard]] std::string is_left_in_progress() const;
-  [[nodiscard]] std::string registered_status() const;
+  [[nodiscard]] std::string source_field_sql(std::string_view name) const;  ///< a column of ours, from the table's row
+  [[nodiscard]] std::string effective_field_sql(
+      std::string_view name) const;  ///< the same, from the delivery row if there is one
+  [[nodiscard]] std::string effective_status_sql() const;
+  [[nodiscard]] std::string left_in_progress_condition() const;
+  [[nodiscard]] std::string registration_status_sql() const;
   [[nodiscard]] bool retries_at_once() const;
-  [[nodiscard]] std::string registered_due() const;
-  [[nodiscard]] std::string registered(std::string_view name) const;
-  [[nodiscard]] std::string assignments() const;
-  [[nodiscard]] std::string status_shown() const;
+  [[nodiscard]] std::string registration_due_time_sql() const;
+  [[nodiscard]] std::string registration_value_sql(std::string_view name) const;
+  [[nodiscard]] std::string write_back_assignments_sql() const;
+  [[nodiscard]] std::string written_back_status_sql() const;
 
   TableModel model_;
   TableFacts facts_;
   std::shared_ptr<const ColumnTimes> times_;
   const Dialect* dialect_;
-  std::map<std::string, Column, std::less<>> in_json_;  ///< the fields that have a path, but for payload and headers
+  std::map<std::string, Column, std::less<>>
+      json_path_fields_;  ///< the fields that have a path, but for payload and headers
   std::vector<std::string> key_;
-  std::vector<std::string> bounded_key_;
-  std::vector<std::string> named_by_;  ///< the key that users know a row by
+  std::vector<std::string> range_key_columns_;
+  std::vector<std::string> user_visible_key_;  ///< the key that users know a row by
   bool key_is_id_{false};
   bool is_numbered_by_key_{false};
-  bool time_is_status_{false};
-  std::string key_index_;     ///< empty: the row's own number (SQLite)
-  std::string status_index_;  ///< begins with the status; empty: there is none
-  bool well_served_{false};   ///< and gives the rows in order
-  Names parts_;
+  bool is_published_time_status_{false};
+  std::string key_index_;                ///< empty: the row's own number (SQLite)
+  std::string status_index_;             ///< begins with the status; empty: there is none
+  bool is_status_index_ordered_{false};  ///< and gives the rows in order
+  Names sql_fragments_;
 };
 
 }  // namespace waybill::backends

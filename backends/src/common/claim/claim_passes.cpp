@@ -39,7 +39,7 @@ void ClaimPasses::reset_cursors_if_changed(const ClaimRequest& request) {
     for (const auto& [endpoint, most] : rule.endpoints->most) open += most != 0 ? 1 : 0;
   }
   if (std::exchange(seen_recovery_count_, recoveries) != recoveries || scans_all) cursor_.sweep_again();
-  if (std::exchange(open_endpoints_, open) < open) note_change();
+  if (std::exchange(open_endpoint_count_, open) < open) note_change();
 }
 
 ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) {
@@ -58,31 +58,31 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
   constrained_ = request.ordering != Ordering::none || !accepts_all(request.routes) || !rows_to_skip_->ids.empty();
   takes_new_ = scope_of(request) == ClaimRestriction::Scope::all;
   for (DueTimeScanState* timed : {&retries_, &scheduled_}) timed->more = timed->done = false;
-  const ClaimShares shares = claim_shares(request.limit, request.retry_percent, turn_++);
+  const ClaimShares shares = claim_shares(request.limit, request.retry_percent, claim_count_++);
   if (begin_passes()) {
     budget_.begin_share(shares.retries);
-    take_timed(Source::retries, std::min(shares.retries, left()));
+    claim_by_due_time(Source::retries, std::min(shares.retries, left()));
     budget_.begin_share(shares.scheduled);
-    take_timed(Source::scheduled, std::min(shares.scheduled, left()));
+    claim_by_due_time(Source::scheduled, std::min(shares.scheduled, left()));
   }
   budget_.begin_new();
-  if (!takes_new_ || take_new()) lend(0);
+  if (!takes_new_ || take_new()) fill_unused_share(0);
   if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
   end_passes();
   return std::move(result_);
 }
 
-void ClaimPasses::take_timed(Source source, std::size_t most) {
+void ClaimPasses::claim_by_due_time(Source source, std::size_t most) {
   DueTimeScanState& timed = source == Source::retries ? retries_ : scheduled_;
   if (source == Source::retries) most = std::min(most, quota_.retries_left());
   const bool follows = source == Source::scheduled && request_->ordering == Ordering::aggregate;
-  if (follows) most -= follow_leaders(most);
+  if (follows) most -= claim_after_settled_heads(most);
   if (most == 0 || timed.done) return;
   const std::size_t before = result_.events.size();
   quota_.ask_for_retries(source == Source::retries);
   const TimedWalk walk = walk_timed(source, timed.place, most);
   quota_.ask_for_retries(false);
-  if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) remember_leaders(before);
+  if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) remember_costly_heads(before);
   // The cursor moves only if the walk skipped many rows. Otherwise the next claim starts from the same place.
   if (walk.at_end)
     timed = {{}, false, timed.place.id != 0 || walk.passed == 0};
@@ -90,28 +90,29 @@ void ClaimPasses::take_timed(Source source, std::size_t most) {
     timed = {walk.last, true, false};
 }
 
-std::size_t ClaimPasses::follow_leaders(std::size_t most) {
+std::size_t ClaimPasses::claim_after_settled_heads(std::size_t most) {
   std::size_t used = 0;
-  while (!settled_leader_ids_.empty() && used < most) {
+  while (!settled_head_ids_.empty() && used < most) {
     const std::size_t before = result_.events.size();
-    used += follow(settled_leader_ids_, kNoEnd, most - used);
-    if (used < most) settled_leader_ids_.pop_back();  // Otherwise the next pass may have room for more of it.
-    if (result_.events.size() > before) remember_leaders(result_.events.size() - 1);
+    used += follow(settled_head_ids_, kNoEnd, most - used);
+    if (used < most) settled_head_ids_.pop_back();  // Otherwise the next pass may have room for more of it.
+    if (result_.events.size() > before) remember_costly_heads(result_.events.size() - 1);
   }
   return used;
 }
 
-void ClaimPasses::remember_leaders(std::size_t first) {
-  constexpr std::size_t kMostLeaders = 10'000;  // Bounds the sets, since other connections settle some leaders.
-  if (leader_event_ids_.size() > kMostLeaders) leader_event_ids_.clear();
-  if (settled_leader_ids_.size() > kMostLeaders) settled_leader_ids_.clear();
-  for (const Event& event : std::span(result_.events).subspan(first)) leader_event_ids_.insert(event.id);
+void ClaimPasses::remember_costly_heads(std::size_t first) {
+  constexpr std::size_t kMaxRememberedHeads = 10'000;  // Bounds the sets, since other connections settle some leaders.
+  if (costly_head_ids_.size() > kMaxRememberedHeads) costly_head_ids_.clear();
+  if (settled_head_ids_.size() > kMaxRememberedHeads) settled_head_ids_.clear();
+  for (const Event& event : std::span(result_.events).subspan(first)) costly_head_ids_.insert(event.id);
 }
 
-void ClaimPasses::lend(std::size_t kept) {
+void ClaimPasses::fill_unused_share(std::size_t kept) {
   budget_.begin_lending();
-  if (fitting(left()) <= kept) return;
-  for (const Source source : {Source::retries, Source::scheduled}) take_timed(source, left() - std::min(kept, left()));
+  if (count_fitting_byte_budget(left()) <= kept) return;
+  for (const Source source : {Source::retries, Source::scheduled})
+    claim_by_due_time(source, left() - std::min(kept, left()));
 }
 
 void ClaimPasses::note_written(const std::vector<Event>& events) {

@@ -32,15 +32,15 @@ class ClaimPasses : protected NewEventCursor::Rows {
   /// Reports that the event was settled, so that its aggregate may move.
   void hint(std::int64_t event_id) {
     if (cursor_.engaged() && last_request_.ordering == Ordering::aggregate) cursor_.hint(event_id);
-    if (leader_event_ids_.erase(event_id) != 0) settled_leader_ids_.push_back(event_id);
+    if (costly_head_ids_.erase(event_id) != 0) settled_head_ids_.push_back(event_id);
   }
   /// Resets all cursors, because an event that they have already passed may have become claimable.
   virtual void start_over() noexcept;
   /// Counts a claim that the store has done without the passes, since small claims take turns (see ClaimShares).
-  void count_external_claim() noexcept { ++turn_; }
+  void count_external_claim() noexcept { ++claim_count_; }
   [[nodiscard]] NewEventCursor& cursor() noexcept { return cursor_; }
   /// Sets the rows that claims must skip because the database refuses to change them. Call it before the first claim.
-  void set_rows_to_skip(PassedRows& rows) noexcept { rows_to_skip_ = &rows; }
+  void set_rows_to_skip(RefusedRowState& rows) noexcept { rows_to_skip_ = &rows; }
 
  protected:
   using Walk = NewEventCursor::Walk;
@@ -60,7 +60,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
 
   [[nodiscard]] ClaimResult run_passes(const ClaimRequest& request, Timestamp now);
   /// Gives unused room to retries and scheduled events beyond their shares, but reserves room for `kept` other events.
-  void lend(std::size_t kept);
+  void fill_unused_share(std::size_t kept);
   /// Call it before the rows are changed, so that RefusedRows knows them if the database refuses that.
   void note_written(const std::vector<Event>& events);
   /// Adds events whose rows the dialect claims to the result, and changes them as their rows are changed.
@@ -69,8 +69,8 @@ class ClaimPasses : protected NewEventCursor::Rows {
     return budget_.pass().spent() ? 0 : request_->limit - result_.events.size();
   }
   /// Returns how many of `most` events are likely to fit into the bytes of this pass.
-  [[nodiscard]] std::size_t fitting(std::size_t most) const {
-    return std::min(most, budget_.pass().room_for(event_bytes_));
+  [[nodiscard]] std::size_t count_fitting_byte_budget(std::size_t most) const {
+    return std::min(most, budget_.pass().room_for(average_event_bytes_));
   }
   [[nodiscard]] bool is_passed(std::int64_t event_id) const { return rows_to_skip_->ids.contains(event_id); }
   [[nodiscard]] bool is_midway() const noexcept { return retries_.place.id != 0 || scheduled_.place.id != 0; }
@@ -85,7 +85,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   bool takes_new_{true};
   // These are kept between claims.
   NewEventCursor cursor_;
-  std::size_t event_bytes_{0};  ///< The average size of an event, if the dialect has to ask for rows ahead.
+  std::size_t average_event_bytes_{0};  ///< The average size of an event, if the dialect has to ask for rows ahead.
 
  private:
   struct DueTimeScanState {
@@ -108,23 +108,23 @@ class ClaimPasses : protected NewEventCursor::Rows {
   virtual void note_change() noexcept {}
 
   void reset_cursors_if_changed(const ClaimRequest& request);
-  void take_timed(Source source, std::size_t most);
+  void claim_by_due_time(Source source, std::size_t most);
   /// Continues with the aggregates whose leaders were settled. Returns how much of the room `most` it has used.
-  std::size_t follow_leaders(std::size_t most);
+  std::size_t claim_after_settled_heads(std::size_t most);
   /// Remembers the result's events from index `first` on as leaders.
-  void remember_leaders(std::size_t first);
+  void remember_costly_heads(std::size_t first);
 
-  PassedRows* rows_to_skip_{nullptr};
-  std::uint64_t turn_{0};
+  RefusedRowState* rows_to_skip_{nullptr};
+  std::uint64_t claim_count_{0};
   ClaimRequest last_request_;  ///< The cursors hold as long as claims have these routes, order and partitions.
   std::uint64_t seen_recovery_count_{0};
-  std::size_t open_endpoints_{0};
+  std::size_t open_endpoint_count_{0};
   DueTimeScanState retries_;
   DueTimeScanState scheduled_;
   /// A leader is a scheduled event that was found only after skipping many others. Once it is settled, the next events
   /// of its aggregate are read by id, which avoids another such walk.
-  std::unordered_set<std::int64_t> leader_event_ids_;
-  std::vector<std::int64_t> settled_leader_ids_;
+  std::unordered_set<std::int64_t> costly_head_ids_;
+  std::vector<std::int64_t> settled_head_ids_;
 };
 
 }  // namespace waybill::backends

@@ -50,46 +50,46 @@ class NewEventCursor {
   /// Claims at most `most` events. Returns true if it stopped before it had seen all rows.
   [[nodiscard]] bool take(Rows& rows, Timestamp now, std::size_t most);
   /// Returns whether the cursor is set. The caller should then report settled events with hint().
-  [[nodiscard]] bool engaged() const noexcept { return tail_ != 0; }
+  [[nodiscard]] bool engaged() const noexcept { return cursor_id_ != 0; }
   /// Returns the id after which the tail begins, or 0 if the cursor is not set.
-  [[nodiscard]] std::int64_t place() const noexcept { return tail_; }
+  [[nodiscard]] std::int64_t place() const noexcept { return cursor_id_; }
   /// Makes the next take() set the cursor to this id, unless it is set already. The sweep covers the earlier rows.
-  void resume_at(std::int64_t place) noexcept { resumed_ = place; }
+  void resume_at(std::int64_t place) noexcept { resume_id_ = place; }
   /// Reports that the event was settled, so the next event of its aggregate may be claimable before the cursor.
   void hint(std::int64_t event_id);
   /// Drops the cursor, because an earlier row may have become claimable, as after a requeue.
   void start_over() noexcept;
   /// A cheaper start_over() for frequent causes: the cursor stays, and sweeps follow each other without a pause until
   /// one finds nothing.
-  void sweep_again() noexcept { sweep_again_ = true; }
+  void sweep_again() noexcept { is_sweep_requested_ = true; }
   /// Reports that any row may have changed since the last take(). A store that can't tell must be polled instead.
-  void note_change() noexcept { changed_ = true; }
+  void note_change() noexcept { may_rows_have_changed_ = true; }
   /// Returns the time until the sweep that note_change() has made necessary, or nullopt if none is needed.
   [[nodiscard]] std::optional<Duration> sweep_due_in(Timestamp now) const noexcept;
 
  private:
-  std::size_t take_hinted(Rows& rows, std::size_t most);
+  std::size_t claim_hinted_aggregates(Rows& rows, std::size_t most);
   std::size_t sweep(Rows& rows, Timestamp now, std::size_t most);
   void end_sweep(Timestamp now);
-  void rest(Timestamp now);
-  void take_tail(Rows& rows, Timestamp now, std::size_t most);
+  void pause_sweep(Timestamp now);
+  void claim_after_cursor(Rows& rows, Timestamp now, std::size_t most);
 
-  std::int64_t tail_{0};  ///< 0: no cursor
-  std::int64_t resumed_{0};
-  std::int64_t sweep_{0};
-  std::size_t sweep_walked_{0};
-  std::size_t sweep_unrested_{0};  ///< rows walked that it has not rested for
-  Timestamp sweep_rest_until_{};
+  std::int64_t cursor_id_{0};  ///< 0: no cursor
+  std::int64_t resume_id_{0};
+  std::int64_t sweep_position_id_{0};
+  std::size_t sweep_skipped_rows_{0};
+  std::size_t sweep_rows_since_pause_{0};  ///< rows walked that it has not rested for
+  Timestamp sweep_paused_until_{};
   Timestamp swept_at_{};  ///< The time of the last part of a sweep, or at which the cursor was set.
-  Timestamp last_time_{};
-  bool tail_fills_claims_{false};    ///< as of the last take()
-  std::vector<std::int64_t> hints_;  ///< ids of settled events whose aggregates may move
-  bool more_{false};
-  bool sweep_again_{false};
-  bool sweep_was_asked_{false};  ///< the running one, by sweep_again()
-  bool sweep_found_{false};      ///< the running one has taken an event
-  int rest_halvings_{0};
-  bool changed_{false};  ///< since the last walk from the first row began
+  Timestamp last_claim_time_{};
+  bool tail_fills_claims_{false};                  ///< as of the last take()
+  std::vector<std::int64_t> settled_event_hints_;  ///< ids of settled events whose aggregates may move
+  bool has_more_rows_{false};
+  bool is_sweep_requested_{false};
+  bool is_running_requested_sweep_{false};  ///< the running one, by sweep_again()
+  bool has_sweep_found_event_{false};       ///< the running one has taken an event
+  int sweep_pause_halvings_{0};
+  bool may_rows_have_changed_{false};  ///< since the last walk from the first row began
 };
 
 }  // namespace waybill::backends

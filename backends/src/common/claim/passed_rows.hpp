@@ -11,13 +11,13 @@
 namespace waybill::backends {
 
 /// A key, a constraint, a trigger or a column's type has refused a row, and the transaction was rolled back.
-class Refusal : public StorageError {
+class RowRefusedError : public StorageError {
  public:
   using StorageError::StorageError;
 };
 
 /// The state that RefusedRows shares with the claims of one store.
-struct PassedRows {
+struct RefusedRowState {
   std::unordered_set<std::int64_t> ids;  ///< The events that claims must skip, because updating their rows has failed.
   /// The rows that the last claim updated or tried to update: the suspects if it fails.
   std::vector<std::int64_t> written;

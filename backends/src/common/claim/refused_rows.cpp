@@ -17,19 +17,19 @@ namespace {
 
 /// More refused rows than this are a fault of the table, and the error is passed on.
 constexpr std::size_t kMaxSkippedRows = 10'000;
-constexpr std::chrono::seconds kReleaseEvery{1};
-constexpr std::size_t kMostLogged = 10;
+constexpr std::chrono::seconds kRefusedRowRetryInterval{1};
+constexpr std::size_t kMaxLoggedRefusedRows = 10;
 constexpr std::chrono::minutes kLogAgainAfter{10};
 constexpr const char* kRefusalAdvice =
     "correct the row, or the constraint or trigger that refuses it; a relay then goes on with it by itself";
 
-std::optional<Event> row_of(OpenStore& store, std::int64_t id) {
+std::optional<Event> read_event_by_id(OpenStore& store, std::int64_t id) {
   return store.read("find",
                     [&] { return first_event(store.rows().named_list("read_unclaimed", 1).add_list(std::array{id})); });
 }
 
 /// Returns the row's id, status and version, which precede the database's reason in the metadata entry.
-std::string state_of(const Event& row) {
+std::string row_state_prefix(const Event& row) {
   return std::to_string(row.id) + " " + std::string(to_string(row.publish_status)) + " " + std::to_string(row.version) +
          ": ";
 }
@@ -40,14 +40,14 @@ std::string refusal_text(const Event& row, std::string_view why) {
 
 }  // namespace
 
-std::optional<std::string> RefusedRows::refusal_of(const std::function<void()>& work) {
+std::optional<std::string> RefusedRows::run_catching_refusal(const std::function<void()>& work) {
   try {
     work();
     return std::nullopt;
   } catch (const StorageError& error) {
     // After SQLite's RAISE(ROLLBACK), an adopted table needs the same call again, and then deals with the row itself.
     const bool is_refusal =
-        dynamic_cast<const Refusal*>(&error) != nullptr || (error.code() == ErrorCode::invalid && !is_adopted_);
+        dynamic_cast<const RowRefusedError*>(&error) != nullptr || (error.code() == ErrorCode::invalid && !is_adopted_);
     if (!is_refusal || retry_queue_.size() >= kMaxSkippedRows) throw;
     return error.what();
   }
@@ -59,7 +59,7 @@ std::vector<SettleStatus> RefusedRows::write_bisecting(std::span<const Item> ite
   std::vector<SettleStatus> statuses;
   for (std::size_t most = items.size(); statuses.size() < items.size();) {
     const auto part = items.subspan(statuses.size(), std::min(most, items.size() - statuses.size()));
-    const std::optional<std::string> why = refusal_of([&] {
+    const std::optional<std::string> why = run_catching_refusal([&] {
       const std::vector<SettleStatus> written = write(part);
       statuses.insert(statuses.end(), written.begin(), written.end());
     });
@@ -71,7 +71,7 @@ std::vector<SettleStatus> RefusedRows::write_bisecting(std::span<const Item> ite
 
 ClaimRequest RefusedRows::begin_claim(ClaimRequest request) {
   release_for_retry();
-  store_.passed_rows().written.clear();
+  store_.refused_row_state().written.clear();
   request.limit = std::min(request.limit, claim_limit_);
   return request;
 }
@@ -82,15 +82,15 @@ void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
   claim_limit_ = was_cut ? 2 * claim_limit_ : SIZE_MAX;
   if (retry_queue_.empty()) return;
   result.at_rest = false;
-  result.rescan_in = std::min<Duration>(result.rescan_in.value_or(kReleaseEvery), kReleaseEvery);
+  result.rescan_in = std::min<Duration>(result.rescan_in.value_or(kRefusedRowRetryInterval), kRefusedRowRetryInterval);
 }
 
 ClaimResult RefusedRows::claim(const ClaimRequest& request) {
   if (is_adopted_) return writes_.claim(request);  // The ids of its new rows do not outlast a rollback.
   if (scope_of(request) == ClaimRestriction::Scope::listed) return claim_listed(request);
   ClaimResult result;
-  const std::vector<std::int64_t>& written = store_.passed_rows().written;
-  const std::optional<std::string> why = refusal_of([&] { result = writes_.claim(begin_claim(request)); });
+  const std::vector<std::int64_t>& written = store_.refused_row_state().written;
+  const std::optional<std::string> why = run_catching_refusal([&] { result = writes_.claim(begin_claim(request)); });
   if (!why) {
     end_claim(request, result);
     return result;
@@ -110,7 +110,7 @@ ClaimResult RefusedRows::claim(const ClaimRequest& request) {
 ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
   release_for_retry();
   std::vector<std::int64_t> ids = request.restriction->ids;
-  std::erase_if(ids, [&](std::int64_t id) { return store_.passed_rows().ids.contains(id); });
+  std::erase_if(ids, [&](std::int64_t id) { return store_.refused_row_state().ids.contains(id); });
   ClaimRestriction some = *request.restriction;
   ClaimRequest part = request;
   part.restriction = &some;
@@ -133,7 +133,7 @@ ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
 ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   if (settlements.empty()) return {{}, claim(request)};
   ExchangeResult result;
-  if (!refusal_of([&] { result = writes_.exchange(settlements, begin_claim(request)); })) {
+  if (!run_catching_refusal([&] { result = writes_.exchange(settlements, begin_claim(request)); })) {
     end_claim(request, result.claimed);
     return result;
   }
@@ -144,7 +144,7 @@ ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, co
   auto status = result.settled.begin();
   for (const Settlement& one : settlements) {
     if (*status == SettleStatus::fenced) {
-      const std::optional<Event> row = row_of(store_, one.token.id);
+      const std::optional<Event> row = read_event_by_id(store_, one.token.id);
       if (row && row->version == one.token.version && row->publish_status == transition(one.command).to)
         *status = SettleStatus::applied;
     }
@@ -165,7 +165,7 @@ SettleStatus RefusedRows::handle_refused_settlement(const Settlement& settlement
     dead.command = Command::reject;
     dead.reason = "it was delivered, but the table refuses the new state of the row: " + why;
     SettleStatus status = SettleStatus::fenced;
-    if (!refusal_of([&] { status = writes_.settle({&dead, 1}).front(); })) {
+    if (!run_catching_refusal([&] { status = writes_.settle({&dead, 1}).front(); })) {
       if (log_ && status == SettleStatus::applied)
         log_(LogLevel::warning, "event " + std::to_string(dead.token.id) + " is dead: " + dead.reason);
       return status;
@@ -189,7 +189,7 @@ std::vector<SettleStatus> RefusedRows::complete(std::span<const Completion> even
   std::vector<Completion> tried;
   std::vector<std::size_t> places;
   for (std::size_t at = 0; at < events.size(); ++at) {
-    if (store_.passed_rows().ids.contains(events[at].id)) continue;
+    if (store_.refused_row_state().ids.contains(events[at].id)) continue;
     tried.push_back(events[at]);
     places.push_back(at);
   }
@@ -204,7 +204,7 @@ std::vector<ExpiredLease> RefusedRows::expired(
   release_for_retry();
   std::vector<ExpiredLease> leases =
       find_expired(std::max(limit, limit + retry_queue_.size()));  // The sum may overflow.
-  std::erase_if(leases, [&](const ExpiredLease& one) { return store_.passed_rows().ids.contains(one.token.id); });
+  std::erase_if(leases, [&](const ExpiredLease& one) { return store_.refused_row_state().ids.contains(one.token.id); });
   if (leases.size() > limit) leases.resize(limit);
   return leases;
 }
@@ -212,13 +212,13 @@ std::vector<ExpiredLease> RefusedRows::expired(
 // Each refusal is an error in the server's log, so only one row is tried at a time until one gets through.
 void RefusedRows::release_for_retry() {
   if (retry_queue_.empty() && retrying_ids_.empty()) return;
-  const Moment now = std::chrono::steady_clock::now();
+  const SteadyTime now = std::chrono::steady_clock::now();
   if (now < next_retry_at_) return;
-  next_retry_at_ = now + kReleaseEvery;
-  if (recorded_id_ && retrying_ids_.contains(*recorded_id_)) recorded_id_.reset();
+  next_retry_at_ = now + kRefusedRowRetryInterval;
+  if (id_in_metadata_entry_ && retrying_ids_.contains(*id_in_metadata_entry_)) id_in_metadata_entry_.reset();
   retrying_ids_.clear();
   for (; !retry_queue_.empty() && retrying_ids_.size() < next_retry_size_; retry_queue_.pop_front()) {
-    store_.passed_rows().ids.erase(retry_queue_.front());
+    store_.refused_row_state().ids.erase(retry_queue_.front());
     retrying_ids_.insert(retry_queue_.front());
   }
   next_retry_size_ = std::min(2 * next_retry_size_, kMaxSkippedRows);
@@ -227,8 +227,8 @@ void RefusedRows::release_for_retry() {
 void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
   retrying_ids_.erase(id);
   next_retry_size_ = 1;
-  next_retry_at_ = std::chrono::steady_clock::now() + kReleaseEvery;
-  if (store_.passed_rows().ids.insert(id).second) retry_queue_.push_back(id);
+  next_retry_at_ = std::chrono::steady_clock::now() + kRefusedRowRetryInterval;
+  if (store_.refused_row_state().ids.insert(id).second) retry_queue_.push_back(id);
   try {
     report_refusal(id, why);
   } catch (const StorageError&) {
@@ -237,28 +237,28 @@ void RefusedRows::skip_row(std::int64_t id, const std::string& why) {
 }
 
 void RefusedRows::report_refusal(std::int64_t id, const std::string& why) {
-  if (const Moment now = std::chrono::steady_clock::now(); now >= log_again_at_) {
+  if (const SteadyTime now = std::chrono::steady_clock::now(); now >= log_again_at_) {
     logged_ids_.clear();
     log_again_at_ = now + kLogAgainAfter;
   }
-  const bool logs = log_ && logged_ids_.size() < kMostLogged && logged_ids_.insert(id).second;
-  if (!logs && recorded_id_ && recorded_id_ != id) return;
-  const std::optional<Event> row = row_of(store_, id);
+  const bool logs = log_ && logged_ids_.size() < kMaxLoggedRefusedRows && logged_ids_.insert(id).second;
+  if (!logs && id_in_metadata_entry_ && id_in_metadata_entry_ != id) return;
+  const std::optional<Event> row = read_event_by_id(store_, id);
   if (!row) return;
   if (logs) log_(LogLevel::error, refusal_text(*row, why) + "; other events go on -> " + kRefusalAdvice);
-  if (recorded_id_ && recorded_id_ != id) return;
-  const std::string note = state_of(*row) + clip_reason(why);
+  if (id_in_metadata_entry_ && id_in_metadata_entry_ != id) return;
+  const std::string note = row_state_prefix(*row) + clip_reason(why);
   if (notes::kRefusedRow.find(store_) != note) notes::kRefusedRow.write(store_, note);
-  recorded_id_ = id;
+  id_in_metadata_entry_ = id;
 }
 
 std::vector<Finding> RefusedRows::findings() {
   try {
     const std::optional<std::string> note = notes::kRefusedRow.find(store_);
     if (!note) return {};
-    const std::optional<Event> row = row_of(store_, std::strtoll(note->c_str(), nullptr, 10));
-    if (!row || !note->starts_with(state_of(*row))) return {};
-    const std::string_view why = std::string_view(*note).substr(state_of(*row).size());
+    const std::optional<Event> row = read_event_by_id(store_, std::strtoll(note->c_str(), nullptr, 10));
+    if (!row || !note->starts_with(row_state_prefix(*row))) return {};
+    const std::string_view why = std::string_view(*note).substr(row_state_prefix(*row).size());
     return {{Finding::Level::error, "refused-row", refusal_text(*row, why) + ", and perhaps others", kRefusalAdvice}};
   } catch (const StorageError& error) {
     // A database user may have privileges on the events alone, and other findings report a damaged table.

@@ -24,7 +24,7 @@ class RefusedRows {
   template <class Item>
   using Write = std::function<std::vector<SettleStatus>(std::span<const Item>)>;
   /// The dialect's operations, each of which has its own transaction.
-  struct Writes {
+  struct WriteOperations {
     std::function<ClaimResult(const ClaimRequest&)> claim;
     std::function<ExchangeResult(std::span<const Settlement>, const ClaimRequest&)> exchange;
     Write<Settlement> settle;
@@ -32,7 +32,7 @@ class RefusedRows {
 
   /// An existing (adopted) table records a refusal in its delivery table instead (adopted_show.cpp). For such a table,
   /// this class handles only the refusals that come at the COMMIT of a settlement.
-  RefusedRows(OpenStore& store, bool is_adopted, LogSink log, Writes writes)
+  RefusedRows(OpenStore& store, bool is_adopted, LogSink log, WriteOperations writes)
       : store_(store), is_adopted_(is_adopted), log_(std::move(log)), writes_(std::move(writes)) {}
 
   /// After a refusal the result is empty, and has `more` set.
@@ -50,10 +50,10 @@ class RefusedRows {
   [[nodiscard]] std::vector<Finding> findings();
 
  private:
-  using Moment = std::chrono::steady_clock::time_point;
+  using SteadyTime = std::chrono::steady_clock::time_point;
 
   /// Returns the database's reason if it refuses the work. Other errors are passed on.
-  [[nodiscard]] std::optional<std::string> refusal_of(const std::function<void()>& work);
+  [[nodiscard]] std::optional<std::string> run_catching_refusal(const std::function<void()>& work);
   /// Writes all items, halving the batch after a refusal and doubling it after a success. `refused` supplies the status
   /// of an item that is refused on its own.
   template <class Item, class Refused>
@@ -69,15 +69,16 @@ class RefusedRows {
   OpenStore& store_;
   bool is_adopted_;
   LogSink log_;
-  Writes writes_;
+  WriteOperations writes_;
   std::size_t claim_limit_{SIZE_MAX};     ///< The size of a claim, which is halved while the row to blame is unknown.
   std::deque<std::int64_t> retry_queue_;  ///< The skipped rows, in the order in which they will be tried again.
   std::set<std::int64_t> retrying_ids_;   ///< The rows that are being tried again.
   std::size_t next_retry_size_{1};        ///< How many rows are tried next: twice as many while none is refused.
-  Moment next_retry_at_{};
-  std::optional<std::int64_t> recorded_id_;  ///< The row that is recorded in the metadata entry for findings().
+  SteadyTime next_retry_at_{};
+  std::optional<std::int64_t>
+      id_in_metadata_entry_;  ///< The row that is recorded in the metadata entry for findings().
   std::set<std::int64_t> logged_ids_;
-  Moment log_again_at_{};
+  SteadyTime log_again_at_{};
 };
 
 }  // namespace waybill::backends

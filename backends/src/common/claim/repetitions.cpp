@@ -13,7 +13,7 @@ namespace {
 bool finds_a_row(Statement& query) { return Query(query)->next(); }
 
 /// Returns the events' numbers that are in the archive, or none if this user may not read it.
-std::set<std::string> archived_among(Table& table, std::span<const Event> events) {
+std::set<std::string> archived_event_numbers(Table& table, std::span<const Event> events) {
   std::set<std::string> numbers;
   if (events.empty() || !table.traits().archive) return numbers;
   Statements& upkeep = table.upkeep();
@@ -43,7 +43,7 @@ std::string unused_event_number(Statements& upkeep, std::string_view number, std
   }
 }
 
-void resolve_repetition(Table& table, Event event, ClaimResult& claimed) {
+void resolve_archived_duplicate(Table& table, Event event, ClaimResult& claimed) {
   const std::string number = unused_event_number(table.upkeep(), event.event_no, event.id);
   table.upkeep().named("renumber").add(number).add_id(event.id).run();
   // After the renumbering, the old number finds the archived event.
@@ -65,13 +65,13 @@ void resolve_repetition(Table& table, Event event, ClaimResult& claimed) {
 
 }  // namespace
 
-void set_repetitions_aside(Table& table, ClaimResult& claimed) {
-  const std::set<std::string> archived = archived_among(table, claimed.events);
+void remove_archived_duplicates(Table& table, ClaimResult& claimed) {
+  const std::set<std::string> archived = archived_event_numbers(table, claimed.events);
   if (archived.empty()) return;
   std::vector<Event> kept;
   for (Event& event : claimed.events) {
     if (archived.contains(event.event_no))
-      resolve_repetition(table, std::move(event), claimed);
+      resolve_archived_duplicate(table, std::move(event), claimed);
     else
       kept.push_back(std::move(event));
   }
@@ -79,10 +79,12 @@ void set_repetitions_aside(Table& table, ClaimResult& claimed) {
   claimed.more = true;
 }
 
-bool has_repetitions(Table& table, std::span<const Event> events) { return !archived_among(table, events).empty(); }
+bool has_archived_duplicates(Table& table, std::span<const Event> events) {
+  return !archived_event_numbers(table, events).empty();
+}
 
-std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> events) {
-  const std::set<std::string> archived = archived_among(table, events);
+std::vector<Event> with_duplicates_cancelled(Table& table, std::vector<Event> events) {
+  const std::set<std::string> archived = archived_event_numbers(table, events);
   for (Event& event : events)
     if (event.publish_status == Status::pending && archived.contains(event.event_no))
       event.publish_status = Status::cancelled;

@@ -11,13 +11,13 @@ namespace waybill::backends {
 
 /// Removes repetitions from a claim, in the claim's transaction. One with the same content as the archived event is
 /// cancelled as a duplicate, and one with other content becomes dead. While the archive is empty, this costs one query.
-void set_repetitions_aside(Table& table, ClaimResult& claimed);
+void remove_archived_duplicates(Table& table, ClaimResult& claimed);
 
-/// Returns whether set_repetitions_aside() would remove one of these.
-[[nodiscard]] bool has_repetitions(Table& table, std::span<const Event> events);
+/// Returns whether remove_archived_duplicates() would remove one of these.
+[[nodiscard]] bool has_archived_duplicates(Table& table, std::span<const Event> events);
 
 /// Marks pending repetitions in `events` as cancelled, for subscriptions that see them before a claim does.
-[[nodiscard]] std::vector<Event> with_repetitions_withdrawn(Table& table, std::vector<Event> events);
+[[nodiscard]] std::vector<Event> with_duplicates_cancelled(Table& table, std::vector<Event> events);
 
 /// Copies a row to the archive, under a free id or number if its own is taken. `upkeep` is Table::upkeep().
 void archive_apart(Statements& upkeep, std::int64_t id);

@@ -28,9 +28,9 @@ void SavedCursor::before_claim(const ClaimRequest& request) {
   if (kind == claim_kind_) return;
   if (!kind.empty()) {
     entry_name_ = notes::named(kCursorNote, std::to_string(Partitions::hash_of(kind)));
-    saved_ = kCursorNote.with_name(entry_name_).read(store_);
+    saved_cursor_id_ = kCursorNote.with_name(entry_name_).read(store_);
   }
-  store_.guarded("claim", [&] { cursor_().resume_at(kind.empty() ? 0 : saved_); });
+  store_.guarded("claim", [&] { cursor_().resume_at(kind.empty() ? 0 : saved_cursor_id_); });
   claim_kind_ = std::move(kind);
 }
 
@@ -40,9 +40,9 @@ void SavedCursor::after_claim(const ClaimResult& result) noexcept {
     const std::int64_t place = store_.guarded("claim", [&] { return cursor_().place(); });
     const auto now = std::chrono::steady_clock::now();
     const bool is_walking = result.more && result.events.empty();
-    if (place == saved_ || (is_walking && now - saved_at_ < std::chrono::seconds{1})) return;
+    if (place == saved_cursor_id_ || (is_walking && now - saved_at_ < std::chrono::seconds{1})) return;
     saved_at_ = now;
-    kCursorNote.with_name(entry_name_).write(store_, saved_ = place);
+    kCursorNote.with_name(entry_name_).write(store_, saved_cursor_id_ = place);
   } catch (const std::exception&) {
     // The claim itself has succeeded. The next start only has to scan further.
   }

@@ -26,7 +26,7 @@ class SavedCursor {
   std::function<NewEventCursor&()> cursor_;
   std::string claim_kind_;  ///< Describes the last claim, or is empty if that was not ordered.
   std::string entry_name_;
-  std::int64_t saved_{0};
+  std::int64_t saved_cursor_id_{0};
   std::chrono::steady_clock::time_point saved_at_{};
 };
 

@@ -18,7 +18,7 @@
 namespace waybill::backends {
 
 /// The history of attempts is trimmed at most once in so many new attempts.
-inline constexpr std::int64_t kTrimEvery = 100;
+inline constexpr std::int64_t kAttemptsBetweenTrims = 100;
 
 /// One statement for many settlements is faster, but its row count does not tell which of them were fenced.
 enum class Batching { together, one_by_one };
@@ -54,13 +54,13 @@ auto settle_with_fallback(Transaction transaction) {
                     std::string_view(one.token.owner), one.token.version, attempt_charge_of(one));
 }
 
-using SettleRun = std::span<const Settlement* const>;
+using SettlementPointers = std::span<const Settlement* const>;
 
 /// Records the settlements in the order of their addresses in `order`, and returns their statuses. Neighbours with
 /// equal keys form a run of at most `longest(first)`. `record` returns false if it did not change every row of its run.
 template <class Longest, class Record>
-std::vector<SettleStatus> settle_in_runs(std::span<const Settlement> settlements, SettleRun order, Batching batching,
-                                         Longest longest, Record record) {
+std::vector<SettleStatus> settle_in_runs(std::span<const Settlement> settlements, SettlementPointers order,
+                                         Batching batching, Longest longest, Record record) {
   std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::applied);
   for (std::size_t count = 0; !order.empty(); order = order.subspan(count)) {
     const Settlement& first = *order.front();

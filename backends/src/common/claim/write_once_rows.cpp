@@ -98,7 +98,7 @@ void tell_subscriptions_of_completed(Table& table, std::span<const std::int64_t>
 
 }  // namespace
 
-bool is_allowed(Statements& statements, const ClaimRequest& request) {
+bool is_claim_allowed(Statements& statements, const ClaimRequest& request) {
   const ClaimRestriction* restriction = request.restriction;
   if (restriction == nullptr || restriction->note.empty()) return true;
   const auto read = [&] { return first_text(statements.named("lock_note").add(restriction->note)); };
@@ -143,7 +143,7 @@ UnclaimedEvents read_rows(Table& table, std::span<const std::int64_t> ids, std::
   if (budget.spent())
     read.looked_at =
         static_cast<std::size_t>(std::upper_bound(ids.begin(), ids.end(), read.events.back().id) - ids.begin());
-  read.needs_claim = read.needs_claim || has_repetitions(table, read.events);
+  read.needs_claim = read.needs_claim || has_archived_duplicates(table, read.events);
   return read;
 }
 

@@ -13,7 +13,7 @@ namespace waybill::backends {
 
 /// Returns false if the request's ClaimRestriction names a metadata entry whose value forbids the claim. Call it in the
 /// claim's transaction.
-[[nodiscard]] bool is_allowed(Statements& statements, const ClaimRequest& request);
+[[nodiscard]] bool is_claim_allowed(Statements& statements, const ClaimRequest& request);
 
 /// Runs a database's query `new_events`, whose parameters the caller has bound, and collects the ids that it lists.
 [[nodiscard]] NewEvents read_new_events(Statement& list, const NewEventsRequest& request);

@@ -11,7 +11,7 @@ namespace waybill::backends {
 
 /// Adds the class of all other events, unless there is one. Returns the ranks in the order in which an event tries
 /// their patterns: narrower ones before wider ones, and otherwise later before earlier.
-[[nodiscard]] inline std::vector<std::size_t> complete_drop_classes(std::vector<RoutePattern>& classes) {
+[[nodiscard]] inline std::vector<std::size_t> add_default_and_rank_classes(std::vector<RoutePattern>& classes) {
   if (std::none_of(classes.begin(), classes.end(), [](const RoutePattern& one) { return one.covers({}); }))
     classes.emplace_back();
   std::vector<std::size_t> ranks;

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::array<std::string_view, 3> kLimitRules{"max_events", "max_bytes", "on_full"};
 
-bool is_first_logging_of(const std::string& message) {
+bool mark_logged_if_new(const std::string& message) {
   static std::mutex mutex;
   static auto& logged = *new std::set<std::string>;
   const std::lock_guard lock(mutex);
@@ -32,16 +32,16 @@ bool fits_rule(const RuleSpec& spec, const std::string& value) try {
 
 }  // namespace
 
-void OptionRules::find_requested(const RuleValues& defaults, const std::vector<std::string>& named) {
+void OptionRules::collect_requested_options(const RuleValues& defaults, const std::vector<std::string>& named) {
   for (const auto& [name, value] : url_values_)
     if (!value.empty() && (value != defaults.at(name) || std::find(named.begin(), named.end(), name) != named.end()))
-      requested_.emplace(name, value);
+      requested_options_.emplace(name, value);
 }
 
 // A URL that sets one limit replaces all the limit rules that came from an earlier URL, including `on_full`. Otherwise
 // a URL that means to refuse events at its limit could inherit a rule that drops them.
 RuleValues OptionRules::requested_values_under(const StoreRules& rules) const {
-  RuleValues requested = requested_;
+  RuleValues requested = requested_options_;
   if (!requested.contains("max_events") && !requested.contains("max_bytes")) return requested;
   for (const std::string_view name : kLimitRules)
     if (const Rule* rule = rules.find(name); rule != nullptr && rule->origin == Rule::Origin::url)
@@ -49,7 +49,7 @@ RuleValues OptionRules::requested_values_under(const StoreRules& rules) const {
   return requested;
 }
 
-StoreRules OptionRules::after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const {
+StoreRules OptionRules::rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const {
   if (!is_init_) return rules;
   const bool has_preset = !preset_.empty() || rules.find("preset") != nullptr;
   RuleValues changes;
@@ -79,7 +79,7 @@ std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits
     });
     if (!note && (!is_init_ || preset_.empty())) return std::nullopt;
     const StoreRules stored = StoreRules::from_note(note.value_or(""));
-    const StoreRules rules = after_opening(stored, traits, is_init_ ? now() : Timestamp{});
+    const StoreRules rules = rules_after_opening(stored, traits, is_init_ ? now() : Timestamp{});
     if (rules == stored) return rules;
     if (!store.replace_note(notes::kRules, note.value_or(""), rules.to_note())) continue;
     // A store's first rules are what the caller has just asked for, so they are not logged as changes.
@@ -101,7 +101,7 @@ RuleValues OptionRules::resolve(const StoreRules& rules, const LogSink& log) con
 void OptionRules::log_differences(const StoreRules& rules) const {
   if (!log_) return;
   const LogSink once = [this](LogLevel level, std::string_view line) {
-    if (is_first_logging_of(log_dedup_prefix_ + std::string{line})) log_(level, line);
+    if (mark_logged_if_new(log_dedup_prefix_ + std::string{line})) log_(level, line);
   };
   (void)resolve(rules, once);
   if (!preset_.empty() && rules.find("preset") == nullptr)

@@ -21,26 +21,27 @@ class OptionRules {
         is_init_(options.mode == OpenMode::create),
         log_(options.log),
         log_dedup_prefix_(std::move(place)) {
-    find_requested(defaults, options.named);
+    collect_requested_options(defaults, options.named);
   }
 
   /// Returns the stored rules, after recording what an `init` was given. Returns nullopt if they can't be read.
   [[nodiscard]] std::optional<StoreRules> read(OpenStore& store, StoreTraits traits,
                                                const std::function<Timestamp()>& now) const;
   /// Returns the rules as this opening leaves them: only an `init` changes any. Throws ConfigError.
-  [[nodiscard]] StoreRules after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const;
+  [[nodiscard]] StoreRules rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const;
   /// Returns the value to go by for each option.
   [[nodiscard]] RuleValues values_by(const StoreRules& rules) const { return resolve(rules, {}); }
   /// Logs where this opening asks for something other than the rules say.
   void log_differences(const StoreRules& rules) const;
 
  private:
-  void find_requested(const RuleValues& defaults, const std::vector<std::string>& named);
+  void collect_requested_options(const RuleValues& defaults, const std::vector<std::string>& named);
   [[nodiscard]] RuleValues requested_values_under(const StoreRules& rules) const;
   [[nodiscard]] RuleValues resolve(const StoreRules& rules, const LogSink& log) const;
 
   RuleValues url_values_;
-  RuleValues requested_{};  ///< The options of `url_values_` that were given explicitly or differ from their defaults.
+  RuleValues
+      requested_options_{};  ///< The options of `url_values_` that were given explicitly or differ from their defaults.
   std::string preset_;
   bool is_init_;
   LogSink log_;

@@ -14,11 +14,11 @@ namespace {
 
 using AddedColumns = std::vector<TableFacts::Column>;
 
-constexpr std::string_view kHasValue = "SELECT 1 FROM biz_outbox_event WHERE id = ? AND {column} IS NOT NULL";
+constexpr std::string_view kColumnHasValueSql = "SELECT 1 FROM biz_outbox_event WHERE id = ? AND {column} IS NOT NULL";
 
 /// A generated column has no values of its own.
 AddedColumns added_columns(Statements& statements, const std::string& table) {
-  std::vector<std::string> known = words_of(kEventColumns);
+  std::vector<std::string> known = split_comma_list(kEventColumns);
   if (const TableModel* model = known_table(table)) {
     known.clear();
     for (const auto& [field, column] : model->columns) known.push_back(column);
@@ -60,7 +60,7 @@ std::optional<Statements> with_added_columns(Statements& upkeep, std::span<const
     }
     Statements own(upkeep.driver(), upkeep.texts());  // The cache of `upkeep` can't tell one column from another.
     for (const std::int64_t id : ids)
-      if (first_integer(own.get(kHasValue, nullptr, {{"column", name}}).add_id(id)))
+      if (first_integer(own.get(kColumnHasValueSql, nullptr, {{"column", name}}).add_id(id)))
         refuse(column.name, archive.name + " has no such column; `waybill init` adds it, unless you made that table",
                SchemaFault::outdated);
   }

@@ -14,13 +14,14 @@ namespace {
 
 /// Archived ids that are this far ahead of the table's counter were assigned by the writers, such as Snowflake ids. The
 /// counter will never reach them.
-constexpr std::int64_t kOwnIdsAhead = std::int64_t{1} << 40U;
+constexpr std::int64_t kWriterAssignedIdLead = std::int64_t{1} << 40U;
 
-bool is_status(std::string_view column) { return column == "publish_status" || column == "event_status"; }
+bool is_status_column(std::string_view column) { return column == "publish_status" || column == "event_status"; }
 /// In these columns, any value other than the default hides a new row from the relays.
-bool hides_rows(std::string_view column) { return is_status(column) || column == "deleted"; }
+bool can_hide_row_from_relays(std::string_view column) { return is_status_column(column) || column == "deleted"; }
 bool affects_delivery(std::string_view column) {
-  return hides_rows(column) || column == "retry_count" || column == "max_retry_count" || column == "version";
+  return can_hide_row_from_relays(column) || column == "retry_count" || column == "max_retry_count" ||
+         column == "version";
 }
 
 RowCountWithExample count_rows_with_example(Statements& statements, std::string_view text, const std::string& table,
@@ -36,53 +37,55 @@ void add_problem(ColumnDrift& drift, std::string problem, bool loses_or_delays_e
   drift.loses_or_delays_events = drift.loses_or_delays_events || loses_or_delays_events;
 }
 
-void compare_values(const ShapeRules& rules, const ColumnShape& wanted, ColumnDrift& drift) {
+void compare_values(const DriftCheckRules& rules, const ColumnShape& wanted, ColumnDrift& drift) {
   const ColumnShape& real = *drift.real;
-  ColumnShape& mended = drift.mended;
-  mended.type = rules.type_for(real, wanted);
-  drift.by_hand = mended.type.empty();
-  if (mended.type != real.type) add_problem(drift, real.type + " where " + wanted.type + " is needed", drift.by_hand);
-  mended.collation = rules.collation_for(real, wanted);
+  ColumnShape& repaired = drift.repaired;
+  repaired.type = rules.type_holding_both(real, wanted);
+  drift.needs_manual_repair = repaired.type.empty();
+  if (repaired.type != real.type)
+    add_problem(drift, real.type + " where " + wanted.type + " is needed", drift.needs_manual_repair);
+  repaired.collation = rules.required_collation(real, wanted);
   // Under such a collation, numbers that differ only in letter case would be one event.
-  if (mended.collation != real.collation && !real.collation.empty())
+  if (repaired.collation != real.collation && !real.collation.empty())
     add_problem(drift, "the collation " + real.collation, real.name == "event_no" && !real.collation.ends_with("_bin"));
 }
 
 void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
   const ColumnShape& real = *drift.real;
-  ColumnShape& mended = drift.mended;
+  ColumnShape& repaired = drift.repaired;
   const bool loses_or_delays_events = affects_delivery(real.name);
   if (wanted.not_null && !real.not_null) {
-    mended.not_null = true;
+    repaired.not_null = true;
     add_problem(drift, "NULL allowed", loses_or_delays_events);
   }
   // The user may choose the default number of attempts, but not the initial status or the zone of the times.
-  const bool is_fixed = hides_rows(real.name) || wanted.default_value.starts_with('(');
+  const bool is_fixed = can_hide_row_from_relays(real.name) || wanted.default_value.starts_with('(');
   if (!wanted.default_value.empty() &&
       (is_fixed ? !are_equivalent_expressions(real.default_value, wanted.default_value) : real.default_value.empty())) {
-    mended.default_value = wanted.default_value;
+    repaired.default_value = wanted.default_value;
     add_problem(drift, real.default_value.empty() ? "no default" : "the default " + real.default_value,
                 loses_or_delays_events);
   }
   if (!are_equivalent_expressions(real.on_update, wanted.on_update)) {
-    mended.on_update = wanted.on_update;
+    repaired.on_update = wanted.on_update;
     add_problem(drift, wanted.on_update.empty() ? real.on_update : "no " + wanted.on_update, false);
   }
   if (wanted.auto_increment && !real.auto_increment) {
-    mended.auto_increment = true;
+    repaired.auto_increment = true;
     add_problem(drift, "no auto-increment", true);
   }
 }
 
-ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, const TableShape& table,
+ColumnDrift compare_column(Statements& statements, const DriftCheckRules& rules, const TableShape& table,
                            const ColumnShape& wanted) {
   ColumnDrift drift;
   const ColumnShape* real = table.column(wanted.name);
-  drift.mended = real != nullptr ? *real : wanted;
+  drift.repaired = real != nullptr ? *real : wanted;
   if (real == nullptr) {
     add_problem(drift, "missing", true);
     // With a default for its status, every event that was delivered would be pending again.
-    drift.by_hand = wanted.name == "id" || is_status(wanted.name) || (wanted.not_null && wanted.default_value.empty());
+    drift.needs_manual_repair =
+        wanted.name == "id" || is_status_column(wanted.name) || (wanted.not_null && wanted.default_value.empty());
     return drift;
   }
   drift.real = *real;
@@ -90,14 +93,14 @@ ColumnDrift compare_column(Statements& statements, const ShapeRules& rules, cons
   compare_defaults(wanted, drift);
   if (wanted.name == "id" && (table.primary_key.empty() || table.primary_key.front() != "id")) {
     add_problem(drift, "not the primary key", true);
-    drift.by_hand = drift.by_hand || !table.primary_key.empty();
+    drift.needs_manual_repair = drift.needs_manual_repair || !table.primary_key.empty();
   }
-  if (drift.mended.not_null && !real->not_null) {
+  if (drift.repaired.not_null && !real->not_null) {
     drift.nulls = if_visible([&] { return count_rows_with_example(statements, "null_rows", table.name, wanted.name); });
-    if (drift.nulls.count != 0 && drift.mended.default_value.empty()) {
+    if (drift.nulls.count != 0 && drift.repaired.default_value.empty()) {
       add_problem(drift, "NULL in " + counted(drift.nulls.count, "row") + ", such as event " + drift.nulls.example,
                   false);
-      drift.by_hand = true;
+      drift.needs_manual_repair = true;
     }
   }
   return drift;
@@ -114,28 +117,30 @@ bool can_substitute_for_key(const KeyShape& real, const KeyShape& wanted) {
 void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive, TableDrift& table) {
   const KeyShape* real = table.real.key(wanted.name);
   if (real != nullptr && can_substitute_for_key(*real, wanted)) return;
-  KeyDrift drift{wanted, real == nullptr, {}, !is_archive && is_status(wanted.columns.front()), false};
+  KeyDrift drift{wanted, real == nullptr, {}, !is_archive && is_status_column(wanted.columns.front()), false};
   const auto stands_in = [&](const KeyShape& other) { return can_substitute_for_key(other, wanted); };
   if (wanted.unique && std::none_of(table.real.keys.begin(), table.real.keys.end(), stands_in)) {
     drift.loses_or_delays_events = true;
-    drift.repeated =
+    drift.duplicate_numbers =
         if_visible([&] { return count_rows_with_example(statements, "repeated_numbers", table.real.name, {}); });
     // Each unique key of a partitioned table must include the partitioning column.
-    drift.by_hand = drift.repeated.count != 0 || table.real.options.find("partition by") != std::string::npos;
+    drift.needs_manual_repair =
+        drift.duplicate_numbers.count != 0 || table.real.options.find("partition by") != std::string::npos;
   }
   table.keys.push_back(std::move(drift));
 }
 
 /// For an archive, `events` is the drift of its event table. For the event table itself it is nullptr.
-TableDrift compare_table(Statements& statements, const ShapeRules& rules, TableShape real, const TableDrift* events) {
+TableDrift compare_table(Statements& statements, const DriftCheckRules& rules, TableShape real,
+                         const TableDrift* events) {
   TableDrift drift;
   drift.real = std::move(real);
-  TableShape wanted = shape_in(rules.script, drift.real.name, rules.escapes);
+  TableShape wanted = parse_table_shape(rules.script, drift.real.name, rules.has_backslash_escapes);
   for (ColumnShape& column : wanted.columns) {
     // An archive must hold whatever its table holds. Any status fits.
     if (const ColumnShape* source = events != nullptr ? events->real.column(column.name) : nullptr)
-      if (std::string wide = rules.type_for(*source, column);
-          !wide.empty() && !(rules.converts_json && column.type == "json") && !hides_rows(column.name))
+      if (std::string wide = rules.type_holding_both(*source, column);
+          !wide.empty() && !(rules.converts_json && column.type == "json") && !can_hide_row_from_relays(column.name))
         column.type = std::move(wide);
     ColumnDrift one = compare_column(statements, rules, drift.real, column);
     one.loses_or_delays_events = one.loses_or_delays_events && events == nullptr;
@@ -157,24 +162,24 @@ bool are_equivalent_expressions(std::string_view one, std::string_view other) {
   return normalized(one) == normalized(other);
 }
 
-std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules, const std::string& table) {
+std::vector<TableDrift> drift_of(Statements& statements, const DriftCheckRules& rules, const std::string& table) {
   const std::string archive = table + "_archive";
   // The archive is read first, since the table's last id can only rise meanwhile.
-  const std::int64_t archived_id = if_visible([&] {
+  const std::int64_t reusable_archived_id = if_visible([&] {
     return first_integer(*statements.prepare(statements.text("highest_id"), {{"table", archive}})).value_or(0);
   });
   std::vector<TableDrift> drifts;
   for (const std::string& name : {table, archive}) {
     TableShape real = if_visible([&] { return rules.read(statements, name); });
-    const bool is_theirs = is_applications(statements, rules, real);
+    const bool is_theirs = is_application_owned(statements, rules, real);
     if (real.columns.empty() || (is_theirs && name != kOutboxName)) break;
     drifts.push_back(compare_table(statements, rules, std::move(real), drifts.empty() ? nullptr : &drifts.front()));
-    drifts.back().is_applications = is_theirs;
+    drifts.back().is_application_owned = is_theirs;
   }
   // An id of 2^63 or more is negative here, and has a finding of its own.
-  const std::int64_t last_id = drifts.empty() || drifts.front().is_applications ? -1 : drifts.front().real.last_id;
-  if (last_id >= 0 && archived_id > last_id && archived_id - last_id < kOwnIdsAhead)
-    drifts.front().archived_id = archived_id;
+  const std::int64_t last_id = drifts.empty() || drifts.front().is_application_owned ? -1 : drifts.front().real.last_id;
+  if (last_id >= 0 && reusable_archived_id > last_id && reusable_archived_id - last_id < kWriterAssignedIdLead)
+    drifts.front().reusable_archived_id = reusable_archived_id;
   return drifts;
 }
 

@@ -15,24 +15,24 @@ inline constexpr const char* kJobsName = "biz_message_event";
 
 enum class TypeKind { whole, text, json, time, other };
 /// A server's type. `size` compares types of one kind. It counts bits, characters or fractional digits of a second.
-struct TypeMeasure {
+struct TypeCapacity {
   TypeKind kind;
   std::uint64_t size;
 };
 
 /// The parts of the comparison that depend on the database.
-struct ShapeRules {
-  std::string script;  ///< All migrations, concatenated.
-  bool escapes;        ///< See shape_in().
+struct DriftCheckRules {
+  std::string script;          ///< All migrations, concatenated.
+  bool has_backslash_escapes;  ///< See parse_table_shape().
   /// Reads the existing table, including its `last_id` and the collation of each text column.
   TableShape (*read)(Statements& statements, const std::string& table);
   /// Returns a type that holds all values of both columns, that of `real` if possible, or nothing if none does.
-  std::string (*type_for)(const ColumnShape& real, const ColumnShape& wanted);
+  std::string (*type_holding_both)(const ColumnShape& real, const ColumnShape& wanted);
   /// Returns the collation that the column needs, its current one if that will do.
-  std::string (*collation_for)(const ColumnShape& real, const ColumnShape& wanted);
+  std::string (*required_collation)(const ColumnShape& real, const ColumnShape& wanted);
   std::string_view cause;    ///< Names the tools that are known to alter tables in this database.
   bool converts_json{true};  ///< A column of the type JSON takes the values of any other column that holds JSON.
-  bool keeps_outbox{false};  ///< A biz_outbox_event that the application made is delivered from as it is.
+  bool leaves_user_outbox_as_is{false};  ///< A biz_outbox_event that the application made is delivered from as it is.
 };
 
 /// Returns the result of `read`, or an empty result if the user lacks the privileges for it or the table is missing.
@@ -53,20 +53,20 @@ struct RowCountWithExample {
 /// How one column differs from its definition in the migrations.
 struct ColumnDrift {
   std::optional<ColumnShape> real;     ///< Empty if the column is missing.
-  ColumnShape mended;                  ///< The repaired definition, which is never narrower than `real`.
+  ColumnShape repaired;                ///< The repaired definition, which is never narrower than `real`.
   std::vector<std::string> problems;   ///< Each is printed after the column's name.
   RowCountWithExample nulls;           ///< The rows with NULL, if the column must not have any.
   bool loses_or_delays_events{false};  ///< The drift loses or delays events.
-  bool by_hand{false};                 ///< `init` can't repair it without guessing.
+  bool needs_manual_repair{false};     ///< `init` can't repair it without guessing.
 };
 
 /// An index that is missing, or differs from its definition in the migrations.
 struct KeyDrift {
   KeyShape wanted;
-  bool missing{false};           ///< If false, a different key has its name.
-  RowCountWithExample repeated;  ///< Duplicate event numbers that prevent a unique key.
+  bool missing{false};                    ///< If false, a different key has its name.
+  RowCountWithExample duplicate_numbers;  ///< Duplicate event numbers that prevent a unique key.
   bool loses_or_delays_events{false};
-  bool by_hand{false};
+  bool needs_manual_repair{false};
 };
 
 /// All differences of one table. `real` is the table as the database has it.
@@ -74,19 +74,19 @@ struct TableDrift {
   TableShape real;
   std::vector<ColumnDrift> columns;
   std::vector<KeyDrift> keys;
-  std::int64_t archived_id{0};  ///< The archive's highest id if the table would assign it again, otherwise 0.
-  bool is_applications{false};  ///< The differences are the application's choice, and nothing repairs them.
+  std::int64_t reusable_archived_id{0};  ///< The archive's highest id if the table would assign it again, otherwise 0.
+  bool is_application_owned{false};      ///< The differences are the application's choice, and nothing repairs them.
 };
 
 /// Compares kOutboxName or kJobsName, and its archive. Skips a table that is missing or hidden from this user, and
 /// those of the application but its outbox. It reads rows only where a difference requires it.
-[[nodiscard]] std::vector<TableDrift> drift_of(Statements& statements, const ShapeRules& rules,
+[[nodiscard]] std::vector<TableDrift> drift_of(Statements& statements, const DriftCheckRules& rules,
                                                const std::string& table);
 
-[[nodiscard]] std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& rules,
+[[nodiscard]] std::vector<Finding> drift_findings(Statements& statements, const DriftCheckRules& rules,
                                                   const std::string& table);
 /// Implements Table::writer_findings(): the drift of the statements' table, and mistakes seen in its newest rows.
-[[nodiscard]] std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRules& rules);
+[[nodiscard]] std::vector<Finding> own_writer_findings(Statements& statements, const DriftCheckRules& rules);
 /// Warns `doctor` if writers assign their own ids and those contradict the order of the newest events' times.
 [[nodiscard]] Finding id_order_finding(Statements& statements);
 

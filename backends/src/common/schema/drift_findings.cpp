@@ -12,7 +12,7 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::string_view kKeepToolAway =
+constexpr std::string_view kSchemaToolAdvice =
     "keep that tool away from waybill's tables (docs/operating/schema-tools.md), then run `waybill init`, which "
     "repairs them and keeps all rows; `waybill init --dry-run` shows how";
 
@@ -22,31 +22,32 @@ Finding::Level finding_level_of_drift(bool loses_or_delays_events) {
 
 Finding columns_finding(const TableDrift& table, std::string_view cause) {
   std::map<std::string, std::vector<std::string>> columns_by_problem;
-  std::vector<std::string> by_hand;
+  std::vector<std::string> needs_manual_repair;
   bool loses_or_delays_events = false;
   for (const ColumnDrift& column : table.columns) {
-    for (const std::string& problem : column.problems) columns_by_problem[problem].push_back(column.mended.name);
-    if (column.by_hand) by_hand.push_back(column.mended.name);
+    for (const std::string& problem : column.problems) columns_by_problem[problem].push_back(column.repaired.name);
+    if (column.needs_manual_repair) needs_manual_repair.push_back(column.repaired.name);
     loses_or_delays_events = loses_or_delays_events || column.loses_or_delays_events;
   }
   std::vector<std::string> list;
   for (const auto& [problem, columns] : columns_by_problem) list.push_back(list_of(columns) + ": " + problem);
-  std::string advice(kKeepToolAway);
-  if (!by_hand.empty())
-    advice += ". It can't repair " + list_of(by_hand) + ": do so by hand, as `waybill init --print-sql` shows";
+  std::string advice(kSchemaToolAdvice);
+  if (!needs_manual_repair.empty())
+    advice +=
+        ". It can't repair " + list_of(needs_manual_repair) + ": do so by hand, as `waybill init --print-sql` shows";
   return {finding_level_of_drift(loses_or_delays_events), "columns",
           table.real.name + " was altered (" + list_of(list, "; ") + "); " + std::string(cause), advice};
 }
 
 Finding keys_finding(const TableDrift& table, std::string_view cause) {
   std::vector<std::string> list;
-  std::string advice(kKeepToolAway);
+  std::string advice(kSchemaToolAdvice);
   bool loses_or_delays_events = false;
   for (const KeyDrift& key : table.keys) {
     const char* effect =
         key.wanted.unique && key.loses_or_delays_events ? ", so that an event can be written and delivered twice" : "";
     list.push_back(key.wanted.name + (key.missing ? " is missing" : " was changed") + effect);
-    if (key.by_hand) advice += ". But " + duplicate_values_advice(table.real.name, key);
+    if (key.needs_manual_repair) advice += ". But " + duplicate_values_advice(table.real.name, key);
     loses_or_delays_events = loses_or_delays_events || key.loses_or_delays_events;
   }
   return {finding_level_of_drift(loses_or_delays_events), "keys",
@@ -54,12 +55,12 @@ Finding keys_finding(const TableDrift& table, std::string_view cause) {
 }
 
 // Usually the same rows lack several values. The status is the first such column, and gets the example.
-void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
+void add_null_row_findings(const TableDrift& table, std::vector<Finding>& findings) {
   std::string first;
   std::vector<std::string> others;
   for (const ColumnDrift& column : table.columns) {
-    if (column.nulls.count == 0 || !column.loses_or_delays_events || column.by_hand) continue;
-    const std::string rows = counted(column.nulls.count, "row") + " without " + column.mended.name;
+    if (column.nulls.count == 0 || !column.loses_or_delays_events || column.needs_manual_repair) continue;
+    const std::string rows = counted(column.nulls.count, "row") + " without " + column.repaired.name;
     if (first.empty())
       first = rows + ", such as event " + column.nulls.example;
     else
@@ -69,7 +70,7 @@ void add_hidden_rows(const TableDrift& table, std::vector<Finding>& findings) {
   findings.push_back({Finding::Level::error, "null-rows",
                       table.real.name + " has " + first + (others.empty() ? "" : " (also " + list_of(others) + ")") +
                           "; relays do not find such rows",
-                      table.is_applications
+                      table.is_application_owned
                           ? "set those columns with an UPDATE, and let the table's writers set them"
                           : "run `waybill init`, which gives them the defaults, so that they are delivered"});
 }
@@ -79,13 +80,13 @@ void add_delivery_obstacle_findings(const TableDrift& table, std::vector<Finding
   const std::string& name = table.real.name;
   std::vector<std::string> short_ones;
   for (const ColumnDrift& column : table.columns) {
-    const bool is_written = column.mended.name == "locked_by" || column.mended.name == "fail_reason";
-    if (!is_written || !column.real || column.real->type == column.mended.type) continue;
+    const bool is_written = column.repaired.name == "locked_by" || column.repaired.name == "fail_reason";
+    if (!is_written || !column.real || column.real->type == column.repaired.type) continue;
     // MODIFY drops whatever it does not repeat, such as the column's comment.
     std::string definition = column.real->text;
     const std::size_t type = to_lower_ascii(definition).find(" " + column.real->type);
     if (type == std::string::npos) continue;
-    short_ones.push_back("MODIFY " + definition.replace(type + 1, column.real->type.size(), column.mended.type));
+    short_ones.push_back("MODIFY " + definition.replace(type + 1, column.real->type.size(), column.repaired.type));
   }
   if (!short_ones.empty())
     findings.push_back({Finding::Level::warning, "columns",
@@ -117,7 +118,7 @@ std::string_view decimals_of(std::string_view id) {
 }
 
 // If other ids of the type have real decimals, such as the version 2.1 beside 2.0, the decimals are intended.
-void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
+void add_float_id_finding(Statements& statements, std::vector<Finding>& findings) {
   std::map<std::string, std::string> examples;  // By aggregate type; empty where decimals are intended.
   const std::string_view text = statements.text("newest_rows");
   for (const Query row(statements.get(text, nullptr, {{"what", "aggregate_type, aggregate_id"}})); row->next();) {
@@ -138,10 +139,10 @@ void add_float_ids(Statements& statements, std::vector<Finding>& findings) {
   }
 }
 
-constexpr std::uint64_t kSmallestOwnId = std::uint64_t{1} << 40U;
-constexpr std::uint64_t kSmallestGap = 4096;
+constexpr std::uint64_t kMinWriterAssignedId = std::uint64_t{1} << 40U;
+constexpr std::uint64_t kMinSnowflakeIdGap = 4096;
 
-struct RowWithOwnId {
+struct RowWithWriterAssignedId {
   std::uint64_t id;
   Timestamp time;
   std::string aggregate;
@@ -150,11 +151,11 @@ struct RowWithOwnId {
 };
 
 /// Returns the newest rows, the highest id first, as far as their ids are large enough to contain a time.
-std::vector<RowWithOwnId> rows_with_own_ids(Statements& statements) {
+std::vector<RowWithWriterAssignedId> rows_with_writer_ids(Statements& statements) {
   constexpr std::string_view kWhat = "id, create_time, aggregate_type, aggregate_id, event_source, event_no";
-  std::vector<RowWithOwnId> rows;
+  std::vector<RowWithWriterAssignedId> rows;
   Statement& newest = statements.get(statements.text("newest_rows"), kWhat.data(), {{"what", kWhat}});
-  for (const Query row(newest); row->next() && row->count(0) >= kSmallestOwnId;)
+  for (const Query row(newest); row->next() && row->count(0) >= kMinWriterAssignedId;)
     rows.push_back({row->count(0), row->time(1), std::string(row->text(2)) + " " + std::string(row->text(3)),
                     std::string(row->text(4)), std::string(row->text(5))});
   return rows;
@@ -162,9 +163,10 @@ std::vector<RowWithOwnId> rows_with_own_ids(Statements& statements) {
 
 /// Finds a writer that leaves its ids to the database beside writers that give Snowflake ids. Two of those follow each
 /// other only if one process made them in one millisecond.
-std::optional<Finding> mixed_ids_finding(const std::vector<RowWithOwnId>& rows) {
-  const auto own = std::adjacent_find(
-      rows.begin(), rows.end(), [](const auto& later, const auto& one) { return later.id - one.id >= kSmallestGap; });
+std::optional<Finding> mixed_ids_finding(const std::vector<RowWithWriterAssignedId>& rows) {
+  const auto own = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
+    return later.id - one.id >= kMinSnowflakeIdGap;
+  });
   const auto given = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
     return later.id - one.id == 1 && (later.source != one.source || later.time - one.time > std::chrono::seconds{1});
   });
@@ -179,32 +181,33 @@ std::optional<Finding> mixed_ids_finding(const std::vector<RowWithOwnId>& rows) 
 }  // namespace
 
 std::string duplicate_values_advice(const std::string& table, const KeyDrift& key) {
-  if (key.repeated.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";
+  if (key.duplicate_numbers.count == 0) return key.wanted.name + " can't be created while " + table + " has partitions";
   return key.wanted.name + " can't be created while " + table + " has event numbers more than once (" +
-         std::to_string(key.repeated.count) + ", such as " + key.repeated.example +
+         std::to_string(key.duplicate_numbers.count) + ", such as " + key.duplicate_numbers.example +
          "): delete or renumber the later rows first";
 }
 
-std::vector<Finding> drift_findings(Statements& statements, const ShapeRules& rules, const std::string& table) {
+std::vector<Finding> drift_findings(Statements& statements, const DriftCheckRules& rules, const std::string& table) {
   std::vector<Finding> findings;
   for (const TableDrift& drift : drift_of(statements, rules, table)) {
-    add_hidden_rows(drift, findings);
-    if (drift.is_applications) {
+    add_null_row_findings(drift, findings);
+    if (drift.is_application_owned) {
       add_delivery_obstacle_findings(drift, findings);
       continue;
     }
     if (!drift.columns.empty()) findings.push_back(columns_finding(drift, rules.cause));
     if (!drift.keys.empty()) findings.push_back(keys_finding(drift, rules.cause));
-    if (drift.archived_id != 0)
+    if (drift.reusable_archived_id != 0)
       findings.push_back({Finding::Level::warning, "ids",
-                          table + " gives ids again that its archive has, up to " + std::to_string(drift.archived_id) +
+                          table + " gives ids again that its archive has, up to " +
+                              std::to_string(drift.reusable_archived_id) +
                               "; TRUNCATE does that, and so does a tool that recreates the table",
                           "run `waybill init`, which makes new ids continue after those of the archive"});
   }
   return findings;
 }
 
-std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRules& rules) {
+std::vector<Finding> own_writer_findings(Statements& statements, const DriftCheckRules& rules) {
   const std::string& table = statements.texts().table;
   // An outbox that is adopted by a mapping has a scope, and need not be like waybill's.
   if (!(table == kOutboxName && statements.texts().scope.empty()) && table != kJobsName) return {};
@@ -213,7 +216,7 @@ std::vector<Finding> own_writer_findings(Statements& statements, const ShapeRule
   tolerating({ErrorCode::corrupt, ErrorCode::schema}, [&] {
     findings = drift_findings(statements, rules, table);
     // After an error, the columns that this check reads may be gone.
-    if (!has_error(findings)) add_float_ids(statements, findings);
+    if (!has_error(findings)) add_float_id_finding(statements, findings);
   });
   return findings;
 }
@@ -224,12 +227,12 @@ Finding id_order_finding(Statements& statements) {
   constexpr std::chrono::minutes kLargestSkew{1};
   // NOW() leaves the fraction out, so its time can't be compared with one that has it.
   const auto is_whole = [](Timestamp time) { return time == std::chrono::floor<std::chrono::seconds>(time); };
-  std::map<std::string, RowWithOwnId> next;  // For each aggregate, the event with the next higher id.
-  const std::vector<RowWithOwnId> rows = rows_with_own_ids(statements);
-  for (const RowWithOwnId& one : rows) {
+  std::map<std::string, RowWithWriterAssignedId> next;  // For each aggregate, the event with the next higher id.
+  const std::vector<RowWithWriterAssignedId> rows = rows_with_writer_ids(statements);
+  for (const RowWithWriterAssignedId& one : rows) {
     const auto [place, is_first] = next.try_emplace(one.aggregate, one);
-    const RowWithOwnId& later = place->second;
-    if (!is_first && later.id - one.id >= kSmallestGap && later.time < one.time &&
+    const RowWithWriterAssignedId& later = place->second;
+    if (!is_first && later.id - one.id >= kMinSnowflakeIdGap && later.time < one.time &&
         one.time - later.time < kLargestSkew && is_whole(one.time) == is_whole(later.time))
       return {
           Finding::Level::warning, "id-order",

@@ -38,7 +38,7 @@ class NullStatement final : public Statement {
 };
 
 // A table that the dry run only pretended to create reads as empty. A test for its existence still fails.
-std::unique_ptr<Statement> prepare_to_read(const Driver& real, const std::string& sql) {
+std::unique_ptr<Statement> prepare_for_dry_run(const Driver& real, const std::string& sql) {
   if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>();
   try {
     return real.prepare(sql);
@@ -65,27 +65,28 @@ std::string problems_of(const ColumnDrift& column) { return list_of(column.probl
 }  // namespace
 
 InitRun::InitRun(Statements& statements, LogSink log, std::vector<std::string>* lines)
-    : real_statements_(statements), log_(std::move(log)), plan_(lines) {
-  if (plan_ == nullptr) return;
+    : real_statements_(statements), log_(std::move(log)), dry_run_plan_(lines) {
+  if (dry_run_plan_ == nullptr) return;
   Driver driver = real_statements_.driver();
-  driver.prepare = [this](const std::string& sql) { return prepare_to_read(real_statements_.driver(), sql); };
+  driver.prepare = [this](const std::string& sql) { return prepare_for_dry_run(real_statements_.driver(), sql); };
   driver.prepare_in_zone = nullptr;  // Preparing in the zone would bypass the dry run.
   driver.execute = [this](const std::string& sql, const std::string& doing) {
     // Every `init` copies the rows that a trigger has missed, so that is only listed after another change.
-    if (!sql.starts_with("INSERT") || !plan_->empty()) plan(doing);
+    if (!sql.starts_with("INSERT") || !dry_run_plan_->empty()) plan(doing);
   };
-  dry_run_.emplace(std::move(driver));
+  dry_run_statements_.emplace(std::move(driver));
   log_ = [told = std::move(log_)](LogLevel level, std::string_view line) {
     if (level != LogLevel::info && told) told(level, line);
   };
 }
 
 void InitRun::plan(std::string line) {
-  if (std::find(plan_->begin(), plan_->end(), line) == plan_->end()) plan_->push_back(std::move(line));
+  if (std::find(dry_run_plan_->begin(), dry_run_plan_->end(), line) == dry_run_plan_->end())
+    dry_run_plan_->push_back(std::move(line));
 }
 
-std::vector<MissingPart> InitRun::parts_to_make(std::vector<MissingPart> missing) {
-  if (plan_ == nullptr) return missing;
+std::vector<MissingPart> InitRun::schema_objects_to_create(std::vector<MissingPart> missing) {
+  if (dry_run_plan_ == nullptr) return missing;
   for (const MissingPart& part : missing)
     if (part.kind.empty() && part.index.empty()) planned_tables_.insert(part.table);
   std::erase_if(missing, [&](const MissingPart& part) {
@@ -94,9 +95,9 @@ std::vector<MissingPart> InitRun::parts_to_make(std::vector<MissingPart> missing
   return missing;
 }
 
-void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const MissingOf& missing_of,
+void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
                                   const std::function<void(const std::function<void()>&)>& at_once) {
-  const auto to_make = [&](const std::string& script) { return parts_to_make(missing_of(script)); };
+  const auto to_make = [&](const std::string& script) { return schema_objects_to_create(missing_of(script)); };
   create_delivery_tables(statements(), chosen, log_, to_make, at_once, [&] {
     // The jobs' delivery table can't be worked out while the jobs table is only planned.
     if (!planned_tables_.contains(kJobsName)) return false;
@@ -107,68 +108,68 @@ void InitRun::add_delivery_tables(const std::optional<TableModel>& chosen, const
 
 // Changes are logged as warnings, so that --quiet does not hide them.
 void InitRun::report(std::string_view verb, const std::string& what) {
-  if (plan_ != nullptr)
+  if (dry_run_plan_ != nullptr)
     plan(std::string(verb) + " " + what);
   else if (log_)
     log_(LogLevel::warning, std::string(verb) + "d " + what);
 }
 
 void InitRun::change(std::string_view verb, const std::string& what, const std::function<void()>& work) {
-  if (plan_ == nullptr) work();
+  if (dry_run_plan_ == nullptr) work();
   report(verb, what);
 }
 
 void InitRun::mend(TableDrift drift, const Steps& steps) {
-  if (drift.is_applications) return;
+  if (drift.is_application_owned) return;
   const std::string& table = drift.real.name;
   for (const ColumnDrift& column : drift.columns)
-    if (column.by_hand && log_)
-      log_(LogLevel::warning, "column " + column.mended.name + " of " + table + " must be repaired by hand (" +
+    if (column.needs_manual_repair && log_)
+      log_(LogLevel::warning, "column " + column.repaired.name + " of " + table + " must be repaired by hand (" +
                                   problems_of(column) + "); `waybill init --print-sql` shows how it should be");
   for (const KeyDrift& key : drift.keys)
-    if (key.by_hand && key.missing)
+    if (key.needs_manual_repair && key.missing)
       uncreatable_keys_.push_back({table, key.wanted.name, duplicate_values_advice(table, key)});
-    else if (key.by_hand && log_)
+    else if (key.needs_manual_repair && log_)
       log_(LogLevel::warning, duplicate_values_advice(table, key));
-  std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.by_hand; });
-  std::erase_if(drift.keys, [](const KeyDrift& key) { return key.by_hand || key.missing; });
-  if (drift.columns.empty() && drift.keys.empty() && drift.archived_id == 0) return;
-  if (plan_ == nullptr) steps.mend(drift);
+  std::erase_if(drift.columns, [](const ColumnDrift& column) { return column.needs_manual_repair; });
+  std::erase_if(drift.keys, [](const KeyDrift& key) { return key.needs_manual_repair || key.missing; });
+  if (drift.columns.empty() && drift.keys.empty() && drift.reusable_archived_id == 0) return;
+  if (dry_run_plan_ == nullptr) steps.mend(drift);
   for (const ColumnDrift& column : drift.columns) {
-    const std::string name = column.mended.name + " of " + table;
+    const std::string name = column.repaired.name + " of " + table;
     if (column.nulls.count != 0)
       report("change", name + " from NULL to its default in " + counted(column.nulls.count, "row") +
                            ", such as event " + column.nulls.example);
     if (column.real)
       report("change",
-             "column " + name + " to " + definition_text(column.mended) + " (it had: " + problems_of(column) + ")");
+             "column " + name + " to " + definition_text(column.repaired) + " (it had: " + problems_of(column) + ")");
     else
       report("create", "column " + name);
   }
   for (const KeyDrift& key : drift.keys) report("replace", "index " + key.wanted.name + " of " + table);
-  if (drift.archived_id != 0)
-    report("raise",
-           "the next id of " + table + " above " + std::to_string(drift.archived_id) + ", its archive's highest");
+  if (drift.reusable_archived_id != 0)
+    report("raise", "the next id of " + table + " above " + std::to_string(drift.reusable_archived_id) +
+                        ", its archive's highest");
 }
 
 // Repairs an existing table first, as the migrations need its columns. An unrelated table is left alone.
 void InitRun::adopt(const Steps& steps) {
   for (TableDrift& drift : drift_of(statements(), steps.rules, kOutboxName)) {
-    if (drift.is_applications) continue;
+    if (drift.is_application_owned) continue;
     for (const ColumnDrift& column : drift.columns)
-      if (column.by_hand)
+      if (column.needs_manual_repair)
         throw StorageError(ErrorCode::schema, "the existing table " + drift.real.name + " can't be converted to " +
-                                                  "waybill's (" + column.mended.name + ": " + problems_of(column) +
+                                                  "waybill's (" + column.repaired.name + ": " + problems_of(column) +
                                                   "); nothing was changed. Repair that column, or rename the table " +
                                                   "and describe it in a [table] section");
     mend(std::move(drift), steps);
   }
 }
 
-void InitRun::extend_archive(const std::string& table, const ShapeRules& rules) {
+void InitRun::extend_archive(const std::string& table, const DriftCheckRules& rules) {
   const std::string archive = table + "_archive";
   const auto lacking = if_visible([&] { return columns_that_archive_lacks(statements(), table); });
-  if (lacking.empty() || is_applications(statements(), rules, archive)) return;
+  if (lacking.empty() || is_application_owned(statements(), rules, archive)) return;
   for (const TableFacts::Column& column : lacking) {
     const std::string what = "column " + column.name + " of " + archive;
     change("create", what, [&] {
@@ -184,7 +185,7 @@ void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
   const std::size_t newest = real_statements_.driver().migrations;
   if (found == 0) adopt(steps);
   const std::vector<MissingPart> before = found == newest ? std::vector<MissingPart>{} : steps.missing();
-  if (plan_ == nullptr)
+  if (dry_run_plan_ == nullptr)
     steps.migrate(found);
   else if (found != newest)
     plan(found == 0 ? "create table waybill_schema"
@@ -198,7 +199,7 @@ void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
   const std::vector<MissingPart> missing = steps.missing();
   for (const MissingPart& part : before)
     if (is_told(part) && !is_among(missing, part.table, part.index)) log_(LogLevel::info, "created " + part.name());
-  for (const MissingPart& part : parts_to_make(missing))
+  for (const MissingPart& part : schema_objects_to_create(missing))
     if (!is_among(uncreatable_keys_, part.table, part.index))
       make_parts(statements(), {part}, is_told(part) ? log_ : LogSink{});
   note_makers(statements(), steps.rules);

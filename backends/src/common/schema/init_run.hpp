@@ -15,7 +15,7 @@ class InitRun {
  public:
   /// The steps that each dialect implements.
   struct Steps {
-    ShapeRules rules;
+    DriftCheckRules rules;
     std::function<std::vector<MissingPart>()> missing;  ///< Lists what is missing, except for delivery tables.
     std::function<void(std::size_t found)> migrate;     ///< Runs the migrations after version `found`.
     /// Repairs the columns, the changed keys and the next id. It only gets drift that can be repaired.
@@ -27,14 +27,14 @@ class InitRun {
   InitRun(const InitRun&) = delete;
   InitRun& operator=(const InitRun&) = delete;
 
-  [[nodiscard]] Statements& statements() { return dry_run_ ? *dry_run_ : real_statements_; }
+  [[nodiscard]] Statements& statements() { return dry_run_statements_ ? *dry_run_statements_ : real_statements_; }
   /// Returns the log of this run. That of a dry run drops the lines of level `info`.
   [[nodiscard]] const LogSink& log() const noexcept { return log_; }
 
   /// Migrates and repairs the tables of version `found`. Throws StorageError `schema` if the user must decide.
   void bring_up_to_date(std::size_t found, const Steps& steps);
   /// Calls create_delivery_tables() as a part of this run, after bring_up_to_date().
-  void add_delivery_tables(const std::optional<TableModel>& chosen, const MissingOf& missing_of,
+  void add_delivery_tables(const std::optional<TableModel>& chosen, const FindMissingObjects& missing_of,
                            const std::function<void(const std::function<void()>&)>& at_once);
   /// Runs `work`, except in a dry run, and reports it. `verb` must form its past tense by adding a `d`.
   void change(std::string_view verb, const std::string& what, const std::function<void()>& work);
@@ -43,16 +43,16 @@ class InitRun {
   void report(std::string_view verb, const std::string& what);
   void plan(std::string line);
   /// Returns the parts to make. A dry run remembers the new tables among them, and does not list their indexes.
-  [[nodiscard]] std::vector<MissingPart> parts_to_make(std::vector<MissingPart> missing);
+  [[nodiscard]] std::vector<MissingPart> schema_objects_to_create(std::vector<MissingPart> missing);
   void adopt(const Steps& steps);
   void mend(TableDrift drift, const Steps& steps);
   /// Gives the table's archive the columns that the application has added to the table.
-  void extend_archive(const std::string& table, const ShapeRules& rules);
+  void extend_archive(const std::string& table, const DriftCheckRules& rules);
 
   Statements& real_statements_;
   LogSink log_;
-  std::vector<std::string>* plan_;
-  std::optional<Statements> dry_run_;
+  std::vector<std::string>* dry_run_plan_;
+  std::optional<Statements> dry_run_statements_;
   std::set<std::string> planned_tables_;
   std::vector<MissingPart> uncreatable_keys_;  ///< Keys that can't be created, each with the reason in `text`.
 };

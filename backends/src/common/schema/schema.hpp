@@ -44,12 +44,12 @@ void make_parts(Statements& statements, const std::vector<MissingPart>& parts, c
 // The rest is about the delivery tables of biz_message_event and of `chosen`, and is in adopted_schema.cpp.
 
 /// Returns the parts of a schema script that the database lacks.
-using MissingOf = std::function<std::vector<MissingPart>(const std::string& script)>;
+using FindMissingObjects = std::function<std::vector<MissingPart>(const std::string& script)>;
 /// Creates the tables, each within one call of `at_once`, and logs the parts that an existing one had lost. Throws
 /// StorageError `schema` if `chosen` does not fit its table, or its delivery table serves another table. If the jobs'
 /// delivery table can't be created, that is a warning, unless `excuses_jobs` returns true.
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
-                            const MissingOf& missing_of,
+                            const FindMissingObjects& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once,
                             const std::function<bool()>& excuses_jobs = {});
 /// Returns the script for `init --print-sql`. The INSERT of each table's note ends with `if_there`. `connect` is only

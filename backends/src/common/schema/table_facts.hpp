@@ -20,9 +20,10 @@ struct TableFacts {
     bool auto_increment{false};  ///< Only servers report it.
     bool auto_updated{false};    ///< MySQL sets the column at each UPDATE.
     std::string definition{};    ///< The type as CREATE TABLE takes it, where that differs from `type`, or else `type`.
-    bool copies_integers{false};  ///< The column is the copy of an integer column, and may keep those as text.
-    std::string computed{};       ///< For a value within the column's JSON, the SQL that gives its text.
-    bool generated{false};        ///< The server computes it. SQLite does not list such columns.
+    bool is_copy_of_integer_column{
+        false};                    ///< The column is the copy of an integer column, and may keep those as text.
+    std::string json_value_sql{};  ///< For a value within the column's JSON, the SQL that gives its text.
+    bool generated{false};         ///< The server computes it. SQLite does not list such columns.
   };
   struct Index {
     std::string name;

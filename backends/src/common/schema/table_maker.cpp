@@ -16,8 +16,8 @@ bool has_note(Statements& statements, const auto& note) {
   return if_visible([&] { return note.exists(statements); });
 }
 
-bool has_waybill_time_defaults(const ShapeRules& rules, const TableShape& table) {
-  const TableShape ours = shape_in(rules.script, table.name, rules.escapes);
+bool has_waybill_time_defaults(const DriftCheckRules& rules, const TableShape& table) {
+  const TableShape ours = parse_table_shape(rules.script, table.name, rules.has_backslash_escapes);
   for (const char* name : {"create_time", "update_time"})
     if (const ColumnShape* time = table.column(name);
         time && are_equivalent_expressions(time->default_value, ours.column(name)->default_value))
@@ -27,7 +27,7 @@ bool has_waybill_time_defaults(const ShapeRules& rules, const TableShape& table)
 
 /// Recognises the reference schema's own CREATE TABLE, by which a table of waybill's may have been replaced after
 /// `init`. No ORM that alters a table gives it such a default.
-bool is_as_in_reference(const TableShape& table) {
+bool matches_reference_schema(const TableShape& table) {
   const ColumnShape* time = table.column("create_time");
   const ColumnShape* number = table.column("event_no");
   return time != nullptr && time->type == "datetime" &&
@@ -37,15 +37,16 @@ bool is_as_in_reference(const TableShape& table) {
 
 }  // namespace
 
-bool is_applications(Statements& statements, const ShapeRules& rules, const TableShape& table) {
+bool is_application_owned(Statements& statements, const DriftCheckRules& rules, const TableShape& table) {
   if (table.columns.empty()) return false;
   if (table.name.ends_with(kArchiveSuffix)) {
     const auto is_ours = [](const KeyShape& key) { return key.name.find("archive_update_time") != std::string::npos; };
     return std::none_of(table.keys.begin(), table.keys.end(), is_ours) &&
-           is_applications(statements, rules, table.name.substr(0, table.name.size() - kArchiveSuffix.size()));
+           is_application_owned(statements, rules, table.name.substr(0, table.name.size() - kArchiveSuffix.size()));
   }
-  if ((table.name == kOutboxName && !rules.keeps_outbox) || has_waybill_time_defaults(rules, table)) return false;
-  if (is_as_in_reference(table) || has_note(statements, notes::kApplicationsTable + table.name) ||
+  if ((table.name == kOutboxName && !rules.leaves_user_outbox_as_is) || has_waybill_time_defaults(rules, table))
+    return false;
+  if (matches_reference_schema(table) || has_note(statements, notes::kApplicationsTable + table.name) ||
       if_visible([&] { return schema_version(statements) == 0; }))
     return true;
   // Releases that made no such note converted the application's outbox, and noted the job queue that they had made. A
@@ -54,23 +55,24 @@ bool is_applications(Statements& statements, const ShapeRules& rules, const Tabl
   return table.name == kJobsName && !(id != nullptr && id->auto_increment && has_note(statements, notes::kMaker));
 }
 
-bool is_applications(Statements& statements, const ShapeRules& rules, const std::string& table) {
+bool is_application_owned(Statements& statements, const DriftCheckRules& rules, const std::string& table) {
   if (!table.starts_with(kOutboxName) && !table.starts_with(kJobsName)) return false;
-  return is_applications(statements, rules, if_visible([&] { return rules.read(statements, table); }));
+  return is_application_owned(statements, rules, if_visible([&] { return rules.read(statements, table); }));
 }
 
-std::vector<MissingPart> own_parts(Statements& statements, const ShapeRules& rules, std::vector<MissingPart> parts) {
+std::vector<MissingPart> own_parts(Statements& statements, const DriftCheckRules& rules,
+                                   std::vector<MissingPart> parts) {
   std::erase_if(parts, [&](const MissingPart& part) {
-    return !part.index.empty() && is_applications(statements, rules, part.table);
+    return !part.index.empty() && is_application_owned(statements, rules, part.table);
   });
   return parts;
 }
 
-void note_makers(Statements& statements, const ShapeRules& rules) {
+void note_makers(Statements& statements, const DriftCheckRules& rules) {
   for (const std::string name : {kOutboxName, kJobsName}) {
     const TableShape table = if_visible([&] { return rules.read(statements, name); });
     const auto note = notes::kApplicationsTable + name;
-    if (is_applications(statements, rules, table)) note.add(statements, "yes");
+    if (is_application_owned(statements, rules, table)) note.add(statements, "yes");
     if (!has_waybill_time_defaults(rules, table)) continue;
     if (has_note(statements, note)) statements.named("erase_note").add(note.name).run();
     if (name == kJobsName) notes::kMaker.add(statements, "waybill");

@@ -10,10 +10,10 @@ namespace waybill::backends {
 namespace {
 
 /// The tokens of one text. A quoted name or string, a comment and a whole bracket are one token each.
-using SqlWords = std::span<const std::string_view>;
+using SqlTokens = std::span<const std::string_view>;
 
 /// Returns the end of the quoted text or comment that begins at `at`, or `at` itself if none begins there.
-std::size_t end_of_quoted(std::string_view sql, std::size_t at, bool escapes) {
+std::size_t end_of_quoted(std::string_view sql, std::size_t at, bool has_backslash_escapes) {
   const auto behind = [&](std::string_view end) { return std::min(sql.find(end, at + 1), sql.size() - end.size()); };
   if (sql.substr(at, 2) == "--") return behind("\n") + 1;
   if (sql.substr(at, 2) == "/*") return behind("*/") + 2;
@@ -22,28 +22,28 @@ std::size_t end_of_quoted(std::string_view sql, std::size_t at, bool escapes) {
   if (quote != '\'' && quote != '"' && quote != '`') return at;
   for (++at; at < sql.size(); ++at) {
     if (sql[at] == quote && (at + 1 == sql.size() || sql[at + 1] != quote)) return at + 1;
-    if (sql[at] == quote || (escapes && quote == '\'' && sql[at] == '\\')) ++at;
+    if (sql[at] == quote || (has_backslash_escapes && quote == '\'' && sql[at] == '\\')) ++at;
   }
   return sql.size();
 }
 
-std::size_t end_of_word(std::string_view sql, std::size_t at, bool escapes) {
-  if (const std::size_t end = end_of_quoted(sql, at, escapes); end != at) return end;
+std::size_t end_of_token(std::string_view sql, std::size_t at, bool has_backslash_escapes) {
+  if (const std::size_t end = end_of_quoted(sql, at, has_backslash_escapes); end != at) return end;
   if (sql[at] == ',' || sql[at] == ';') return at + 1;
   if (sql[at] != '(') return std::min(sql.find_first_of(" \t\r\n(,;'\"`[-/", at + 1), sql.size());
   for (int depth = 0; at < sql.size();) {
     depth += (sql[at] == '(' ? 1 : 0) - (sql[at] == ')' ? 1 : 0);
-    at = std::max(at + 1, end_of_quoted(sql, at, escapes));
+    at = std::max(at + 1, end_of_quoted(sql, at, has_backslash_escapes));
     if (depth == 0) break;
   }
   return at;
 }
 
 /// Drops all comments except the executable ones of MySQL and MariaDB.
-std::vector<std::string_view> sql_words(std::string_view sql, bool escapes) {
+std::vector<std::string_view> tokenize_sql(std::string_view sql, bool has_backslash_escapes) {
   std::vector<std::string_view> words;
   for (std::size_t at = 0; (at = sql.find_first_not_of(" \t\r\n", at)) != std::string_view::npos;) {
-    const std::string_view word = sql.substr(at, end_of_word(sql, at, escapes) - at);
+    const std::string_view word = sql.substr(at, end_of_token(sql, at, has_backslash_escapes) - at);
     const bool is_read = word.starts_with("/*!") || word.starts_with("/*M!");
     if (is_read || !(word.starts_with("--") || word.starts_with("/*"))) words.push_back(word);
     at += word.size();
@@ -51,8 +51,8 @@ std::vector<std::string_view> sql_words(std::string_view sql, bool escapes) {
   return words;
 }
 
-std::vector<SqlWords> split_words(SqlWords words, std::string_view separator) {
-  std::vector<SqlWords> parts;
+std::vector<SqlTokens> split_tokens(SqlTokens words, std::string_view separator) {
+  std::vector<SqlTokens> parts;
   while (!words.empty()) {
     const auto count = static_cast<std::size_t>(std::find(words.begin(), words.end(), separator) - words.begin());
     if (count != 0) parts.push_back(words.first(count));
@@ -61,12 +61,12 @@ std::vector<SqlWords> split_words(SqlWords words, std::string_view separator) {
   return parts;
 }
 
-std::string source_text_of(SqlWords words) {
+std::string source_text_of(SqlTokens words) {
   return words.empty() ? std::string{} : std::string(words.front().data(), words.back().data() + words.back().size());
 }
 
 /// `choices` must be in lower case, with a blank on both sides of each.
-bool is_one_of(SqlWords words, std::size_t at, std::string_view choices) {
+bool is_one_of(SqlTokens words, std::size_t at, std::string_view choices) {
   return at < words.size() && choices.find(" " + to_lower_ascii(words[at]) + " ") != std::string_view::npos;
 }
 
@@ -75,27 +75,27 @@ std::string bare_name(std::string_view word) {
   return to_lower_ascii(is_quoted ? word.substr(1, word.size() - 2) : word);
 }
 
-std::size_t place_of_bracket(SqlWords words) {
+std::size_t first_bracket_index(SqlTokens words) {
   const auto opens = [](std::string_view word) { return word.starts_with('('); };
   return static_cast<std::size_t>(std::find_if(words.begin(), words.end(), opens) - words.begin());
 }
 
 /// Returns the tokens within the first bracket.
-std::vector<std::string_view> tokens_in_first_bracket(SqlWords words, bool escapes) {
-  const std::size_t at = place_of_bracket(words);
+std::vector<std::string_view> tokens_in_first_bracket(SqlTokens words, bool has_backslash_escapes) {
+  const std::size_t at = first_bracket_index(words);
   if (at == words.size() || words[at].size() < 2) return {};
-  return sql_words(words[at].substr(1, words[at].size() - 2), escapes);
+  return tokenize_sql(words[at].substr(1, words[at].size() - 2), has_backslash_escapes);
 }
 
-KeyShape parse_key_shape(SqlWords words, std::string_view name, bool unique) {
+KeyShape parse_key_shape(SqlTokens words, std::string_view name, bool unique) {
   KeyShape key{bare_name(name), {}, unique, source_text_of(words)};
   const std::vector<std::string_view> inner = tokens_in_first_bracket(words, false);
-  for (const SqlWords column : split_words(inner, ",")) key.columns.push_back(bare_name(column.front()));
+  for (const SqlTokens column : split_tokens(inner, ",")) key.columns.push_back(bare_name(column.front()));
   return key;
 }
 
 /// Returns whether a clause of a column's definition begins at `at`. The previous clause began at `open`.
-bool begins_clause(SqlWords words, std::size_t at, std::size_t open) {
+bool begins_clause(SqlTokens words, std::size_t at, std::size_t open) {
   if (is_one_of(words, at - 1, " not default set always by ") && at > 1) return false;
   if (is_one_of(words, at, " on "))
     return is_one_of(words, at + 1, " update ") && !is_one_of(words, open, " references ");
@@ -107,7 +107,7 @@ bool begins_clause(SqlWords words, std::size_t at, std::size_t open) {
                    "comment invisible ");
 }
 
-void parse_column_clause(SqlWords clause, ColumnShape& column, TableShape& table) {
+void parse_column_clause(SqlTokens clause, ColumnShape& column, TableShape& table) {
   if (is_one_of(clause, 0, " not ")) {
     column.not_null = true;
   } else if (is_one_of(clause, 0, " default ")) {
@@ -128,7 +128,7 @@ void parse_column_clause(SqlWords clause, ColumnShape& column, TableShape& table
   }
 }
 
-void parse_column_definition(SqlWords words, TableShape& table) {
+void parse_column_definition(SqlTokens words, TableShape& table) {
   ColumnShape column;
   column.name = bare_name(words.front());
   column.text = source_text_of(words);
@@ -144,7 +144,7 @@ void parse_column_definition(SqlWords words, TableShape& table) {
   table.columns.push_back(std::move(column));
 }
 
-void parse_table_element(SqlWords words, bool has_keys, TableShape& table) {
+void parse_table_element(SqlTokens words, bool has_keys, TableShape& table) {
   const std::size_t first = is_one_of(words, 0, " constraint ") ? 2 : 0;
   const bool unique = is_one_of(words, 0, " unique ");
   const std::size_t name = unique ? 2 : 1;
@@ -162,8 +162,8 @@ void parse_table_element(SqlWords words, bool has_keys, TableShape& table) {
   }
 }
 
-void parse_schema_statement(SqlWords words, bool escapes, TableShape& table) {
-  const std::size_t bracket = place_of_bracket(words);
+void parse_schema_statement(SqlTokens words, bool has_backslash_escapes, TableShape& table) {
+  const std::size_t bracket = first_bracket_index(words);
   if (bracket < 3 || bracket == words.size()) return;
   const bool unique = is_one_of(words, 1, " unique ");
   if (is_one_of(words, 0, " alter ")) {
@@ -171,19 +171,21 @@ void parse_schema_statement(SqlWords words, bool escapes, TableShape& table) {
   } else if (bare_name(words[bracket - 1]) != table.name) {
     return;
   } else if (is_one_of(words, 1, " table ")) {
-    const std::vector<std::string_view> inner = tokens_in_first_bracket(words, escapes);
+    const std::vector<std::string_view> inner = tokens_in_first_bracket(words, has_backslash_escapes);
     // Only servers, which are the ones that escape, have keys within a table. Elsewhere `key` is a column's name.
-    for (const SqlWords definition : split_words(inner, ",")) parse_table_element(definition, escapes, table);
+    for (const SqlTokens definition : split_tokens(inner, ","))
+      parse_table_element(definition, has_backslash_escapes, table);
     table.options = to_lower_ascii(source_text_of(words.subspan(bracket + 1)));
   } else if (is_one_of(words, unique ? 2 : 1, " index ")) {
     table.keys.push_back(parse_key_shape(words, words[bracket - 3], unique));
   }
 }
 
-TableShape table_shape_from_tokens(SqlWords words, const std::string& table, bool escapes) {
+TableShape table_shape_from_tokens(SqlTokens words, const std::string& table, bool has_backslash_escapes) {
   TableShape shape;
   shape.name = table;
-  for (const SqlWords statement : split_words(words, ";")) parse_schema_statement(statement, escapes, shape);
+  for (const SqlTokens statement : split_tokens(words, ";"))
+    parse_schema_statement(statement, has_backslash_escapes, shape);
   return shape;
 }
 
@@ -208,12 +210,13 @@ const KeyShape* TableShape::key(std::string_view wanted) const {
   return nullptr;
 }
 
-TableShape shape_in(std::string_view script, const std::string& table, bool escapes) {
-  const std::vector<std::string_view> words = sql_words(script, escapes);
-  TableShape shape = table_shape_from_tokens(words, table, escapes);
+TableShape parse_table_shape(std::string_view script, const std::string& table, bool has_backslash_escapes) {
+  const std::vector<std::string_view> words = tokenize_sql(script, has_backslash_escapes);
+  TableShape shape = table_shape_from_tokens(words, table, has_backslash_escapes);
   if (shape.columns.empty() || !shape.columns.front().text.starts_with("LIKE ")) return shape;
   // LIKE copies the columns of another table without their defaults.
-  std::vector<ColumnShape> columns = table_shape_from_tokens(words, shape.columns.front().type, escapes).columns;
+  std::vector<ColumnShape> columns =
+      table_shape_from_tokens(words, shape.columns.front().type, has_backslash_escapes).columns;
   for (ColumnShape& column : columns) {
     column.default_value.clear();
     column.auto_increment = false;

@@ -42,9 +42,10 @@ struct TableShape {
   [[nodiscard]] const KeyShape* key(std::string_view wanted) const;
 };
 
-/// Parses the script's CREATE TABLE, CREATE INDEX and ALTER TABLE … ADD KEY statements for that table. With `escapes`,
-/// a backslash within quotes escapes the next character.
-[[nodiscard]] TableShape shape_in(std::string_view script, const std::string& table, bool escapes = false);
+/// Parses the script's CREATE TABLE, CREATE INDEX and ALTER TABLE … ADD KEY statements for that table. With
+/// `has_backslash_escapes`, a backslash within quotes escapes the next character.
+[[nodiscard]] TableShape parse_table_shape(std::string_view script, const std::string& table,
+                                           bool has_backslash_escapes = false);
 
 [[nodiscard]] std::string to_lower_ascii(std::string_view text);
 

@@ -13,40 +13,42 @@
 namespace waybill::backends {
 namespace {
 
-constexpr Duration kNotedAhead = std::chrono::hours{24};
-constexpr std::size_t kMostWrongTimes = 64;
+constexpr Duration kRangeRecordedAhead = std::chrono::hours{24};
+constexpr std::size_t kMaxWrongClockRanges = 64;
 
-std::vector<WrongTimes> wrong_times_in(std::string_view note) {
+std::vector<WrongTimes> parse_wrong_clock_ranges(std::string_view note) {
   std::vector<WrongTimes> all;
   std::istringstream words{std::string(note)};
-  for (std::int64_t from = 0, until = 0, known = 0; words >> from >> until >> known;)
-    all.push_back({Timestamp{Duration{from}}, Timestamp{Duration{until}}, Timestamp{Duration{known}}});
+  for (std::int64_t from = 0, until = 0, trusted_from = 0; words >> from >> until >> trusted_from;)
+    all.push_back({Timestamp{Duration{from}}, Timestamp{Duration{until}}, Timestamp{Duration{trusted_from}}});
   return all;
 }
 
-std::string wrong_times_note(const std::vector<WrongTimes>& all) {
+std::string format_wrong_clock_ranges(const std::vector<WrongTimes>& all) {
   std::string note;
   for (const WrongTimes& one : all)
-    for (const Timestamp time : {one.from, one.until, one.known})
+    for (const Timestamp time : {one.from, one.until, one.trusted_from})
       note += std::to_string(time.time_since_epoch().count()) + " ";
   return note;
 }
 
 /// Holds three times for each WrongTimes, and is written by any process that notices a wrong clock. If the entry is
 /// lost, retention may remove the events of those ranges too early.
-constexpr Note<std::vector<WrongTimes>> kWrongTimesNote{"wrong times", wrong_times_in, wrong_times_note};
+constexpr Note<std::vector<WrongTimes>> kWrongClockEntry{"wrong times", parse_wrong_clock_ranges,
+                                                         format_wrong_clock_ranges};
 
-std::optional<Timestamp> first_created(std::optional<Timestamp> first, EventFilter filter, IEventRepository& store,
-                                       const TrueTime& true_time) {
+std::optional<Timestamp> oldest_credible_create_time(std::optional<Timestamp> first, EventFilter filter,
+                                                     IEventRepository& store,
+                                                     const CreateTimeCorrector& corrected_create_time) {
   const auto ask = [&]() -> std::optional<Timestamp> {
     const std::vector<Event> events = store.query(filter, {.limit = 1, .after_id = {}, .payloads = false});
     return events.empty() ? first : events.front().create_time;
   };
   if (!first) return first;
   // The time may be in another unit, which can only be told from the whole event.
-  if (true_time && (*first < kEarliestSetClock || is_ahead(first, store.now() + std::chrono::years{1000})))
+  if (corrected_create_time && (*first < kEarliestSetClock || is_ahead(first, store.now() + std::chrono::years{1000})))
     first = ask();
-  const std::optional<Timestamp> believed = true_time ? true_time(first) : first;
+  const std::optional<Timestamp> believed = corrected_create_time ? corrected_create_time(first) : first;
   if (!is_ahead(first, store.now())) return believed;
   filter.created_until = store.now() + kClockTolerance;
   return std::min(believed, ask());
@@ -60,34 +62,35 @@ void WrongTimesLog::learn(std::optional<Timestamp> time) {
 
 void WrongTimesLog::note(Timestamp now) {
   const Timestamp soon = now + kHarmlessClockStep;
-  if (soon >= latest_known_time_ && soon < noted_until_) return learn(now);
+  if (soon >= latest_known_time_ && soon < recorded_until_) return learn(now);
   Timestamp noted_until = Timestamp::max();
   const auto cover_now = [&](std::vector<WrongTimes>& all) {
-    for (const Timestamp known : {kEarliestSetClock, std::max(latest_known_time_, kEarliestSetClock)})
-      if (soon < known && std::none_of(all.begin(), all.end(), [&](auto& one) { return one.known == known; }))
-        all.push_back({now, now, known});
-    if (all.size() > kMostWrongTimes) all.erase(all.begin());
+    for (const Timestamp trusted_from : {kEarliestSetClock, std::max(latest_known_time_, kEarliestSetClock)})
+      if (soon < trusted_from &&
+          std::none_of(all.begin(), all.end(), [&](auto& one) { return one.trusted_from == trusted_from; }))
+        all.push_back({now, now, trusted_from});
+    if (all.size() > kMaxWrongClockRanges) all.erase(all.begin());
     for (WrongTimes& one : all) {
-      if (one.known <= soon) continue;
+      if (one.trusted_from <= soon) continue;
       if (now <= one.from) one.from = now - kHarmlessClockStep;
-      if (soon >= one.until) one.until = std::min(now + kNotedAhead, one.known);
+      if (soon >= one.until) one.until = std::min(now + kRangeRecordedAhead, one.trusted_from);
       noted_until = std::min(noted_until, one.until);
     }
   };
   try {
-    kWrongTimesNote.edit(store_, cover_now);
+    kWrongClockEntry.edit(store_, cover_now);
   } catch (const StorageError& error) {
     // Delivery must go on without the note. The next call tries again.
     if (error.code() == ErrorCode::full || error.code() == ErrorCode::denied) return;
     throw;
   }
   latest_known_time_ = now;  // The note keeps the later time.
-  noted_until_ = noted_until;
+  recorded_until_ = noted_until;
 }
 
-std::vector<WrongTimes> WrongTimesLog::past(Timestamp now) {
-  std::vector<WrongTimes> all = kWrongTimesNote.read(store_);
-  std::erase_if(all, [&](const WrongTimes& one) { return one.known > age_start_time(now); });
+std::vector<WrongTimes> WrongTimesLog::ended_ranges(Timestamp now) {
+  std::vector<WrongTimes> all = kWrongClockEntry.read(store_);
+  std::erase_if(all, [&](const WrongTimes& one) { return one.trusted_from > age_start_time(now); });
   std::sort(all.begin(), all.end(), [](const WrongTimes& a, const WrongTimes& b) { return a.from < b.from; });
   std::vector<WrongTimes> apart;
   for (const WrongTimes& one : all) {
@@ -100,30 +103,32 @@ std::vector<WrongTimes> WrongTimesLog::past(Timestamp now) {
 }
 
 void WrongTimesLog::start_ages(Timestamp now, const Redate& redate) {
-  const std::vector<WrongTimes> over = past(now);
+  const std::vector<WrongTimes> over = ended_ranges(now);
   if (over.empty()) return;
   note(now);  // This clock may be behind, too.
   for (const WrongTimes& one : over) redate(one, age_start_time(now));
-  kWrongTimesNote.edit(store_, [&](std::vector<WrongTimes>& all) {
-    std::erase_if(all, [&](const WrongTimes& one) { return one.known <= age_start_time(now); });
+  kWrongClockEntry.edit(store_, [&](std::vector<WrongTimes>& all) {
+    std::erase_if(all, [&](const WrongTimes& one) { return one.trusted_from <= age_start_time(now); });
   });
 }
 
-Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const TrueTime& true_time) {
+Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const CreateTimeCorrector& corrected_create_time) {
   EventFilter filter;
   filter.statuses = {Status::pending, Status::in_progress, Status::failed};
   filter.dead = false;
-  backlog.oldest = first_created(backlog.oldest, std::move(filter), store, true_time);
+  backlog.oldest = oldest_credible_create_time(backlog.oldest, std::move(filter), store, corrected_create_time);
   return backlog;
 }
 
-Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store, const TrueTime& true_time) {
+Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store,
+                       const CreateTimeCorrector& corrected_create_time) {
   EventFilter filter;
   filter.statuses = {Status::pending};
   filter.event_type = request.event_type;
   filter.topic = request.topic;
   filter.created_from = request.created_from;
-  stats.oldest_pending = first_created(stats.oldest_pending, std::move(filter), store, true_time);
+  stats.oldest_pending =
+      oldest_credible_create_time(stats.oldest_pending, std::move(filter), store, corrected_create_time);
   return stats;
 }
 

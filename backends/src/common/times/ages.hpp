@@ -12,8 +12,8 @@ namespace waybill::backends {
 /// A range of readings from a clock that was behind a time that the store had already seen.
 struct WrongTimes {
   Timestamp from{};
-  Timestamp until{};  ///< The range does not include it.
-  Timestamp known{};  ///< The clock is trusted again from this time on.
+  Timestamp until{};         ///< The range does not include it.
+  Timestamp trusted_from{};  ///< The clock is trusted again from this time on.
 
   bool operator==(const WrongTimes&) const = default;
 };
@@ -38,7 +38,7 @@ class WrongTimesLog {
   /// Adds `now` to the note if the clock is behind. Call it before events are finished.
   void note(Timestamp now);
   /// Returns the ranges that the clock has left behind, sorted and without overlap.
-  [[nodiscard]] std::vector<WrongTimes> past(Timestamp now);
+  [[nodiscard]] std::vector<WrongTimes> ended_ranges(Timestamp now);
   /// Redates the events of those ranges. Their real age is unknown, so they begin to age now.
   void start_ages(Timestamp now, const Redate& redate);
   /// Returns the time that start_ages() assigns. It is slightly before `now`, so that "older than 0s" matches all.
@@ -47,16 +47,17 @@ class WrongTimesLog {
  private:
   IEventQueries& store_;
   Timestamp latest_known_time_{};
-  Timestamp noted_until_{Timestamp::min()};  ///< A clock that runs forward needs no new note before this.
+  Timestamp recorded_until_{Timestamp::min()};  ///< A clock that runs forward needs no new note before this.
 };
 
 /// Returns the time at which an event with this create_time was really created.
-using TrueTime = std::function<std::optional<Timestamp>(std::optional<Timestamp> created)>;
+using CreateTimeCorrector = std::function<std::optional<Timestamp>(std::optional<Timestamp> created)>;
 
 /// Corrects the oldest time, so that an event dated in the future hides neither its own wait nor that of the events
-/// after it. Without `true_time`, each create_time is taken as it is.
-[[nodiscard]] Backlog with_true_oldest(Backlog backlog, IEventRepository& store, const TrueTime& true_time = {});
+/// after it. Without `corrected_create_time`, each create_time is taken as it is.
+[[nodiscard]] Backlog with_true_oldest(Backlog backlog, IEventRepository& store,
+                                       const CreateTimeCorrector& corrected_create_time = {});
 [[nodiscard]] Stats with_true_oldest(Stats stats, const StatsRequest& request, IEventRepository& store,
-                                     const TrueTime& true_time = {});
+                                     const CreateTimeCorrector& corrected_create_time = {});
 
 }  // namespace waybill::backends

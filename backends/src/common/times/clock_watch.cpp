@@ -27,7 +27,7 @@ StoredWait restarted_wait(StoredWait row, Timestamp now, Duration length) {
   return row;
 }
 
-std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page, Timestamp earlier) {
+std::size_t restart_future_waits(WaitRows& rows, std::span<const StoredWait> page, Timestamp earlier) {
   const auto seems_ahead = [&](const StoredWait& row) { return length_if_ahead(row.wait, earlier).has_value(); };
   if (std::none_of(page.begin(), page.end(), seems_ahead)) return 0;
   const Timestamp now = rows.now();  // Others may have written since the check began.
@@ -39,12 +39,12 @@ std::size_t restart_those_ahead(WaitRows& rows, std::span<const StoredWait> page
 
 /// Passes the waits from `place` on to `use`, as many as one check may read. Returns true at the end of them.
 template <class Use>
-bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitIndexPosition& place, Use use) {
-  const std::size_t most = rows.is_indexed(status) ? ClockWatch::kPage : ClockWatch::kMostPerLook;
-  for (std::size_t read = 0; read < ClockWatch::kMostPerLook; read += most) {
+bool for_each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitIndexPosition& place, Use use) {
+  const std::size_t most = rows.is_indexed(status) ? ClockWatch::kWaitsPerPage : ClockWatch::kMaxWaitsPerCheck;
+  for (std::size_t read = 0; read < ClockWatch::kMaxWaitsPerCheck; read += most) {
     const std::vector<StoredWait> waits = rows.read(status, after, place, most);
-    for (std::size_t at = 0; at < waits.size(); at += ClockWatch::kPage)
-      use(std::span(waits).subspan(at, std::min(ClockWatch::kPage, waits.size() - at)));
+    for (std::size_t at = 0; at < waits.size(); at += ClockWatch::kWaitsPerPage)
+      use(std::span(waits).subspan(at, std::min(ClockWatch::kWaitsPerPage, waits.size() - at)));
     if (waits.size() < most) return true;
     place = waits.back().place;
   }
@@ -54,22 +54,23 @@ bool each_page_of_waits(WaitRows& rows, Status status, Timestamp after, WaitInde
 }  // namespace
 
 ClockWatch::ClockWatch(const IClock* clock, LogSink log)
-    : real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr), log_(std::move(log)) {}
+    : uses_real_clock_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr), log_(std::move(log)) {}
 
 std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit) {
   // The leases are read before the clock, so that a step that ended them is seen.
   std::vector<ExpiredLease> leases = rows.list_expired_leases(limit);
   const Timestamp now = rows.now();
-  const ClockReading clock = clock_step_detector_.read(now, real_time_ ? std::optional(steady_time()) : std::nullopt);
+  const ClockReading clock =
+      clock_step_detector_.read(now, uses_real_clock_ ? std::optional(steady_time()) : std::nullopt);
   // Two passes are needed: the caller may hold outcomes from before the step, and settle them after this check.
   if (clock.has_stepped_back())
     for (StatusScan& round : status_scans_) round = {round.status, {}, 2};
   try {
-    if (clock.has_stepped_forward() && keep_leases(rows, clock)) leases = rows.list_expired_leases(limit);
+    if (clock.has_stepped_forward() && extend_leases_after_step(rows, clock)) leases = rows.list_expired_leases(limit);
     clock_step_detector_.accept();
     // While many leases are being recovered, checks follow each other closely, and each sample could read all of them.
     const bool is_full = leases.size() == limit;
-    const bool recovers_many = std::exchange(reached_expired_limit_, is_full) && is_full && real_time_;
+    const bool recovers_many = std::exchange(reached_expired_limit_, is_full) && is_full && uses_real_clock_;
     restart_waits(rows, now, !recovers_many);
   } catch (const StorageError& error) {
     // Delivery frees space, so it must go on. The next check tries again.
@@ -79,19 +80,21 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
 }
 
 // A step forward would end all leases while their owners are still delivering.
-bool ClockWatch::keep_leases(WaitRows& rows, const ClockReading& clock) {
+bool ClockWatch::extend_leases_after_step(WaitRows& rows, const ClockReading& clock) {
   bool any = false;
   WaitIndexPosition place;
-  (void)each_page_of_waits(rows, Status::in_progress, clock.unstepped, place, [&](std::span<const StoredWait> page) {
-    any = true;  // The step counts even if another worker has extended the leases already.
-    std::vector<StoredWait> restarts;
-    for (const StoredWait& row : page) {
-      const std::optional<Lease> lease = Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
-      if (lease && lease->until > row.wait.end && lease->until < WaitIndexPosition{}.end)
-        restarts.push_back(restarted_wait(row, lease->since, lease->until - lease->since));
-    }
-    if (!restarts.empty()) (void)rows.restart(restarts);
-  });
+  (void)for_each_page_of_waits(rows, Status::in_progress, clock.unstepped, place,
+                               [&](std::span<const StoredWait> page) {
+                                 any = true;  // The step counts even if another worker has extended the leases already.
+                                 std::vector<StoredWait> restarts;
+                                 for (const StoredWait& row : page) {
+                                   const std::optional<Lease> lease =
+                                       Lease{row.wait.changed.value_or(Timestamp{}), row.wait.end}.corrected(clock);
+                                   if (lease && lease->until > row.wait.end && lease->until < WaitIndexPosition{}.end)
+                                     restarts.push_back(restarted_wait(row, lease->since, lease->until - lease->since));
+                                 }
+                                 if (!restarts.empty()) (void)rows.restart(restarts);
+                               });
   return any;
 }
 
@@ -111,25 +114,25 @@ void ClockWatch::restart_waits(WaitRows& rows, Timestamp now, bool checks_sample
 
 std::size_t ClockWatch::check_all(WaitRows& rows, StatusScan& round, Timestamp now) {
   std::size_t restarted = 0;
-  const auto use = [&](std::span<const StoredWait> page) { restarted += restart_those_ahead(rows, page, now); };
-  if (each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
+  const auto use = [&](std::span<const StoredWait> page) { restarted += restart_future_waits(rows, page, now); };
+  if (for_each_page_of_waits(rows, round.status, now, round.place, use)) round = {round.status, {}, round.passes - 1};
   return restarted;
 }
 
 std::size_t ClockWatch::check_sample(WaitRows& rows, StatusScan& round, Timestamp now) {
   const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kSampleRows);
-  const std::size_t restarted = restart_those_ahead(rows, farthest, now);
+  const std::size_t restarted = restart_future_waits(rows, farthest, now);
   if (restarted > 0 || farthest.size() < kSampleRows) return restarted;
   const std::vector<StoredWait> in_turn = rows.read(round.status, now, round.place, kSampleRows);
   round.place = (in_turn.size() < kSampleRows ? farthest : in_turn).back().place;
-  return restart_those_ahead(rows, in_turn, now);
+  return restart_future_waits(rows, in_turn, now);
 }
 
 std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
   std::size_t count = 0;
   for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {
     WaitIndexPosition place;
-    (void)each_page_of_waits(rows, status, rows.now(), place, [&](std::span<const StoredWait> page) {
+    (void)for_each_page_of_waits(rows, status, rows.now(), place, [&](std::span<const StoredWait> page) {
       const Timestamp now = rows.now();
       for (const StoredWait& row : page)
         if ((status == Status::in_progress && !lifted && is_ahead(row.wait.claimed, now)) ||

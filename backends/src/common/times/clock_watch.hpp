@@ -54,9 +54,10 @@ class WaitRows {
 /// the future. Other checks read the latest few and a rotating sample, to catch steps that this process missed.
 class ClockWatch {
  public:
-  static constexpr std::size_t kSampleRows = 16;      ///< The rows of one read while no step is suspected.
-  static constexpr std::size_t kPage = 200;           ///< The rows of any other read, and of one transaction.
-  static constexpr std::size_t kMostPerLook = 20000;  ///< Per status and check, so that delivery goes on meanwhile.
+  static constexpr std::size_t kSampleRows = 16;     ///< The rows of one read while no step is suspected.
+  static constexpr std::size_t kWaitsPerPage = 200;  ///< The rows of any other read, and of one transaction.
+  static constexpr std::size_t kMaxWaitsPerCheck =
+      20000;  ///< Per status and check, so that delivery goes on meanwhile.
 
   /// `clock` is the store's clock, or nullptr if the store uses its server's.
   explicit ClockWatch(const IClock* clock, LogSink log = {});
@@ -74,12 +75,12 @@ class ClockWatch {
     int passes{1};  ///< How many scans of all waits are still to be done.
   };
 
-  static bool keep_leases(WaitRows& rows, const ClockReading& clock);
+  static bool extend_leases_after_step(WaitRows& rows, const ClockReading& clock);
   void restart_waits(WaitRows& rows, Timestamp now, bool checks_samples);
   static std::size_t check_all(WaitRows& rows, StatusScan& round, Timestamp now);
   static std::size_t check_sample(WaitRows& rows, StatusScan& round, Timestamp now);
 
-  bool real_time_;  ///< False for a clock supplied by the caller, which may run at any speed.
+  bool uses_real_clock_;  ///< False for a clock supplied by the caller, which may run at any speed.
   LogSink log_;
   std::array<StatusScan, 3> status_scans_{{{Status::in_progress}, {Status::failed}, {Status::pending}}};
   StepDetector clock_step_detector_;

@@ -21,7 +21,7 @@ bool is_of_type(const TableFacts::Column& column, const std::string& type) {
 }  // namespace
 
 std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model) {
-  if (is_message_table(model)) return driver.own_zone ? driver.own_zone : TimeZone::find("UTC");
+  if (is_message_table(model)) return driver.event_tables_zone ? driver.event_tables_zone : TimeZone::find("UTC");
   std::string said = model.time_zone;
   // A model that only names its product has not been given one of its layouts yet.
   if (said.empty() && !driver.writers_zone)
@@ -29,7 +29,7 @@ std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const Tabl
   return said.empty() ? driver.writers_zone : TimeZone::find(said);
 }
 
-bool is_zone_told(const Driver& driver, const TableModel& model) {
+bool is_zone_configured(const Driver& driver, const TableModel& model) {
   return !model.time_zone.empty() || configured_zone(driver, model) != nullptr;
 }
 
@@ -45,7 +45,7 @@ StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& 
   return {(is_told ? server_offset(statements, model.time_zone) : server).value_or(Duration{0}), server, is_told};
 }
 
-bool has_own_times(const Dialect& dialect, const TableModel& model, const TableFacts& facts) {
+bool has_waybill_time_format(const Dialect& dialect, const TableModel& model, const TableFacts& facts) {
   const TableFacts::Column* created = facts.column("create_time");
   return is_message_table(model) &&
          (dialect.traits().enforces_types || (created != nullptr && created->type == "integer"));
@@ -54,26 +54,26 @@ bool has_own_times(const Dialect& dialect, const TableModel& model, const TableF
 ColumnTimes::ColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts)
     : dialect_(*statements.driver().dialect),
       table_(model.table),
-      source_(dialect_.quoted_table(facts.name)),
-      is_ours_(has_own_times(dialect_, model, facts)),
-      reads_texts_(has_time_in_json(model)),
+      quoted_table_name_(dialect_.quoted_table(facts.name)),
+      uses_waybill_format_(has_waybill_time_format(dialect_, model, facts)),
+      has_json_time_field_(has_time_in_json(model)),
       zone_(configured_zone(statements.driver(), model)) {
   for (const auto& [ours, theirs] : model.columns)
-    if (const Column* one = facts.column(theirs); is_time(ours) && one != nullptr) columns_.emplace(ours, *one);
+    if (const Column* one = facts.column(theirs); is_time_field(ours) && one != nullptr) columns_.emplace(ours, *one);
 }
 
 std::vector<const TableFacts::Column*> ColumnTimes::columns_in_same_format(std::string_view name) const {
   const Column& first = column(name);
   std::vector<const Column*> all{&first};
   for (const auto& [ours, other] : columns_)
-    if (ours != name &&
-        (other.type == first.type || (!dialect_.traits().enforces_types && holds_counts(first) && holds_counts(other))))
+    if (ours != name && (other.type == first.type || (!dialect_.traits().enforces_types && holds_epoch_numbers(first) &&
+                                                      holds_epoch_numbers(other))))
       all.push_back(&other);
   return all;
 }
 
 bool ColumnTimes::needs_zone() const {
-  return reads_texts_ ||
+  return has_json_time_field_ ||
          std::any_of(columns_.begin(), columns_.end(), [&](const auto& one) { return is_zoneless(one.second); });
 }
 
@@ -83,14 +83,14 @@ std::string ColumnTimes::finished_time() const {
   return {};
 }
 
-std::string ColumnTimes::assumption() const {
+std::string ColumnTimes::time_zone_assumption() const {
   if (zone_ || !server_zone_.empty() || !needs_zone()) return {};
   return "table '" + table_ + "': " + assumed_zone();
 }
 
 std::vector<Finding> ColumnTimes::findings() const {
-  if (is_ours_ || !needs_zone()) return {};
-  const std::string assumed = assumption();
+  if (uses_waybill_format_ || !needs_zone()) return {};
+  const std::string assumed = time_zone_assumption();
   const std::string told = "times that name no zone are read in " + (zone_ ? zone_->name() : server_zone_);
   return {{Finding::Level::ok, "times", assumed.empty() ? told : assumed, {}}};
 }
@@ -100,13 +100,13 @@ ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& m
     : ColumnTimes(statements, model, facts), types_(std::move(types)) {
   for (const auto& [ours, one] : columns_) {
     if (is_of_type(one, types_.zoneless) || is_of_type(one, types_.absolute)) continue;
-    if (is_ours_ || !(is_of_type(one, "bigint") || is_of_type(one, "int") || is_of_type(one, "integer")))
+    if (uses_waybill_format_ || !(is_of_type(one, "bigint") || is_of_type(one, "int") || is_of_type(one, "integer")))
       refuse_table(model, "its column '" + one.name + "' is of type " + one.type + "; a " + ours + " must be " +
                               types_.zoneless + " or " + types_.absolute +
-                              (is_ours_ ? "" : ", or an INT or BIGINT that counts from 1970"));
+                              (uses_waybill_format_ ? "" : ", or an INT or BIGINT that counts from 1970"));
     const auto sample = statements.prepare(statements.text("time_sample"),
-                                           {{"column", dialect_.quoted(one.name)}, {"source", source_}});
-    samples_[one.name] = first_integer(*sample).value_or(0);
+                                           {{"column", dialect_.quoted(one.name)}, {"source", quoted_table_name_}});
+    sample_value_by_column_[one.name] = first_integer(*sample).value_or(0);
   }
   if (zone_ || !needs_zone()) return;
   server_zone_ = model.time_zone;
@@ -127,7 +127,8 @@ std::string ServerColumnTimes::sample_of(std::string_view name, bool in_row) con
   std::string sample = "COALESCE(";
   for (const Column* one : columns_in_same_format(name)) {
     if (in_row) sample += "NULLIF(GREATEST(" + dialect_.in_row(*one) + ", 0), 0), ";
-    if (const std::int64_t known = samples_.at(one->name); known > 0) sample += std::to_string(known) + ", ";
+    if (const std::int64_t known = sample_value_by_column_.at(one->name); known > 0)
+      sample += std::to_string(known) + ", ";
   }
   return sample + "100000000000)";  // Java and JavaScript count milliseconds.
 }

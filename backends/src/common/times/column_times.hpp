@@ -16,14 +16,14 @@ namespace waybill::backends {
 /// if only the server knows its name.
 [[nodiscard]] std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model);
 /// Returns whether the configuration names a zone for the table, even one that only the server knows.
-[[nodiscard]] bool is_zone_told(const Driver& driver, const TableModel& model);
+[[nodiscard]] bool is_zone_configured(const Driver& driver, const TableModel& model);
 /// Asks a server for the current offset of `zone` (empty: its own). Returns nullopt if it does not know that zone.
 [[nodiscard]] std::optional<Duration> server_offset(Statements& statements, const std::string& zone = {});
 /// Returns the offsets for a table of the user's on a server.
 [[nodiscard]] StoreTimes::Offsets offsets_on_server(Statements& statements, const TableModel& model, Timestamp now);
 /// Returns whether this is a biz_message_event that keeps its times as biz_outbox_event does. Where columns hold values
 /// of any type, one that the user created may have times of any format.
-[[nodiscard]] bool has_own_times(const Dialect& dialect, const TableModel& model, const TableFacts& facts);
+[[nodiscard]] bool has_waybill_time_format(const Dialect& dialect, const TableModel& model, const TableFacts& facts);
 
 /// Generates the SQL for the time columns of one existing table. It is immutable, and each database derives from it.
 ///
@@ -48,7 +48,7 @@ class ColumnTimes {
   [[nodiscard]] virtual std::string finished_time() const;
 
   /// Returns a line for `init` that names the zone assumed when none is configured, or nothing.
-  [[nodiscard]] std::string assumption() const;
+  [[nodiscard]] std::string time_zone_assumption() const;
   /// Tells `doctor` in which zone the times are read.
   [[nodiscard]] std::vector<Finding> findings() const;
 
@@ -59,7 +59,9 @@ class ColumnTimes {
   /// unknown zone.
   ColumnTimes(Statements& statements, const TableModel& model, const TableFacts& facts);
 
-  [[nodiscard]] static bool holds_counts(const Column& column) { return column.type.find("int") != std::string::npos; }
+  [[nodiscard]] static bool holds_epoch_numbers(const Column& column) {
+    return column.type.find("int") != std::string::npos;
+  }
   [[nodiscard]] bool has(std::string_view name) const { return columns_.contains(name); }
   [[nodiscard]] const Column& column(std::string_view name) const { return columns_.find(name)->second; }
   /// Returns the column, followed by the others that are probably written in the same format.
@@ -67,10 +69,10 @@ class ColumnTimes {
   [[nodiscard]] bool needs_zone() const;
 
   const Dialect& dialect_;
-  std::string table_;   ///< The name for messages.
-  std::string source_;  ///< The quoted name for statements.
-  bool is_ours_;        ///< The result of has_own_times().
-  bool reads_texts_;    ///< The model has a time within JSON, which may name no zone.
+  std::string table_;              ///< The name for messages.
+  std::string quoted_table_name_;  ///< The quoted name for statements.
+  bool uses_waybill_format_;       ///< The result of has_waybill_time_format().
+  bool has_json_time_field_;       ///< The model has a time within JSON, which may name no zone.
   std::shared_ptr<const TimeZone> zone_;
   std::string server_zone_;  ///< Without zone_, a name that only the server knows, or empty for the server's own.
   std::map<std::string, Column, std::less<>> columns_;
@@ -109,7 +111,7 @@ class ServerColumnTimes : public ColumnTimes {
 
   TimeTypes types_;
   Duration server_offset_{};
-  std::map<std::string, std::int64_t> samples_;  ///< One value of each integer column, or 0.
+  std::map<std::string, std::int64_t> sample_value_by_column_;  ///< One value of each integer column, or 0.
 };
 
 }  // namespace waybill::backends

@@ -27,9 +27,9 @@ class StoreTimes {
   /// Returns a key that is equal for all stores that are open on the same table.
   [[nodiscard]] virtual std::string place() const = 0;
   /// Returns true if the table's times are numbers since 1970, which have no zone.
-  [[nodiscard]] virtual bool counts_only() const { return false; }
+  [[nodiscard]] virtual bool has_only_epoch_times() const { return false; }
   /// Returns Offsets::told without a statement.
-  [[nodiscard]] virtual bool is_zone_told() const = 0;
+  [[nodiscard]] virtual bool is_zone_configured() const = 0;
   [[nodiscard]] virtual Offsets offsets() = 0;
   /// Returns warnings only.
   [[nodiscard]] virtual std::vector<Finding> findings() { return {}; }
@@ -38,7 +38,7 @@ class StoreTimes {
   /// Does the same for the rows that the daily counts have not seen yet. No transaction may be open.
   virtual void before_rollup() {}
   /// Switches to the store's new zone if another program has changed it. No transaction may be open.
-  virtual void follow_zone() {}
+  virtual void reload_time_zone() {}
 };
 
 }  // namespace waybill::backends

@@ -14,24 +14,24 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::size_t kRedatedAtOnce = 100;
-constexpr std::chrono::milliseconds kBetweenRedatings{2};  // Other writers get their turn meanwhile.
-constexpr std::size_t kAllFinished = std::numeric_limits<std::ptrdiff_t>::max();
+constexpr std::size_t kRedateBatchRows = 100;
+constexpr std::chrono::milliseconds kPauseBetweenRedateBatches{2};  // Other writers get their turn meanwhile.
+constexpr std::size_t kUnlimitedCount = std::numeric_limits<std::ptrdiff_t>::max();
 
 std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
   return first_time(table.rows().named("latest_change").add_id(id));
 }
 
 std::optional<Timestamp> latest_change_of(Table& table) {
-  const std::optional gone = last_gone(table.rows()).time;
+  const std::optional gone = last_removed_position(table.rows()).time;
   return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(), gone});
 }
 
-void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
-  for (std::int64_t behind = 0;; std::this_thread::sleep_for(kBetweenRedatings)) {
+void redate_rows_in_table(OpenStore& store, const char* table, const WrongTimes& wrong, Timestamp time) {
+  for (std::int64_t behind = 0;; std::this_thread::sleep_for(kPauseBetweenRedateBatches)) {
     const std::vector<std::int64_t> ids = store.read("start ages", [&] {
       Statement& select = store.table().upkeep().get_on(store.rows().text("finished_between"), table);
-      return integers(select.add_id(behind).add(wrong.from, wrong.until, kRedatedAtOnce));
+      return integers(select.add_id(behind).add(wrong.from, wrong.until, kRedateBatchRows));
     });
     if (ids.empty()) return;
     store.write("start ages", [&] {
@@ -46,24 +46,25 @@ void redate_in(OpenStore& store, const char* table, const WrongTimes& wrong, Tim
 
 std::size_t count_finished(Table& table, Removal removal, Timestamp before, std::size_t most,
                            const RemovalScope& scope) {
-  most = std::min(most, kAllFinished);
+  most = std::min(most, kUnlimitedCount);
   if (removal == Removal::archive) table.require(Table::Use::archive);
   if (!table.traits().archive) return scope.keys ? table.count_finished(*scope.keys, before, most) : 0;
   std::size_t count = 0;
   const auto add = [&](Statement& query) { count += static_cast<std::size_t>(first_integer(query).value_or(0)); };
   if (removal == Removal::purge && scope.rest)
-    add(unless_owed(table.upkeep(), table.upkeep().text("count_finished"), "", kArchiveTable).add(before, most));
+    add(get_unless_still_needed(table.upkeep(), table.upkeep().text("count_finished"), "", kArchiveTable)
+            .add(before, most));
   if (scope.keys) add(finished_within(table, "count_finished", *scope.keys, before, most - count));
   return count;
 }
 
-void StoredAges::before_claim(const char* doing) {
+void EventAgeCorrector::before_claim(const char* doing) {
   if (has_read_newest_time_) return;
   log_.learn(store_.guarded(doing, [&] { return latest_change_of(store_.table()); }));
   has_read_newest_time_ = true;
 }
 
-void StoredAges::before_settling(const char* doing, std::span<const Settlement> settlements) {
+void EventAgeCorrector::before_settling(const char* doing, std::span<const Settlement> settlements) {
   before_claim(doing);
   const auto finishes = [](const Settlement& one) { return one.command == Command::succeed || one.cancel_if_dead; };
   if (std::none_of(settlements.begin(), settlements.end(), finishes)) return;
@@ -75,29 +76,30 @@ void StoredAges::before_settling(const char* doing, std::span<const Settlement> 
   log_.note(repository_.now());
 }
 
-void StoredAges::before_cancel() {
+void EventAgeCorrector::before_cancel() {
   before_claim("cancel");
   log_.note(repository_.now());
 }
 
-void StoredAges::start_ages() {
+void EventAgeCorrector::start_ages() {
   log_.start_ages(repository_.now(), [&](const WrongTimes& wrong, Timestamp time) {
     if (store_.guarded("start ages", [&] { return store_.table().traits().archive; })) {
-      for (const char* table : {kMainTable, kArchiveTable}) redate_in(store_, table, wrong, time);
+      for (const char* table : {kMainTable, kArchiveTable}) redate_rows_in_table(store_, table, wrong, time);
       return;
     }
-    const auto some = [&] { return store_.table().redate(wrong, time, kRedatedAtOnce); };
-    while (store_.write("start ages", some) == kRedatedAtOnce) std::this_thread::sleep_for(kBetweenRedatings);
+    const auto some = [&] { return store_.table().redate(wrong, time, kRedateBatchRows); };
+    while (store_.write("start ages", some) == kRedateBatchRows)
+      std::this_thread::sleep_for(kPauseBetweenRedateBatches);
   });
 }
 
-std::size_t StoredAges::count_due(Removal removal, Timestamp before, std::size_t most) {
+std::size_t EventAgeCorrector::count_due(Removal removal, Timestamp before, std::size_t most) {
   const Timestamp now = repository_.now();
   const bool spares = most != 0 && before <= WrongTimesLog::age_start_time(now);
-  const std::vector<WrongTimes> spared = spares ? log_.past(now) : std::vector<WrongTimes>{};
+  const std::vector<WrongTimes> spared = spares ? log_.ended_ranges(now) : std::vector<WrongTimes>{};
   return store_.read(removal == Removal::purge ? "purge" : "archive", [&] {
     const auto until = [&](Timestamp time) {
-      return count_finished(store_.table(), removal, std::min(time, before), spared.empty() ? most : kAllFinished);
+      return count_finished(store_.table(), removal, std::min(time, before), spared.empty() ? most : kUnlimitedCount);
     };
     std::size_t count = until(before);
     for (const WrongTimes& one : spared) {

@@ -15,9 +15,9 @@ namespace waybill::backends {
 /// Connects WrongTimesLog to an SQL store. The before_ methods run ahead of the writes that finish events, so that a
 /// wrong clock is on record before any row gets its time. Thread-confined; no transaction may be open. `doing` goes
 /// into error messages.
-class StoredAges {
+class EventAgeCorrector {
  public:
-  StoredAges(OpenStore& store, IEventRepository& repository)
+  EventAgeCorrector(OpenStore& store, IEventRepository& repository)
       : store_(store), repository_(repository), log_(repository) {}
 
   /// Learns the latest time in the store, before a claim overwrites it.
@@ -27,7 +27,7 @@ class StoredAges {
   /// Redates events that were finished under a wrong clock. Call it before an archive or a purge.
   void start_ages();
   /// Returns whether events that were finished under a wrong clock may still await start_ages().
-  [[nodiscard]] bool has_undated() { return !log_.past(repository_.now()).empty(); }
+  [[nodiscard]] bool has_undated() { return !log_.ended_ranges(repository_.now()).empty(); }
   /// Like count_finished(), but leaves out the events that start_ages() would make too young to be removed.
   [[nodiscard]] std::size_t count_due(Removal removal, Timestamp before, std::size_t most);
 

@@ -9,11 +9,11 @@ namespace waybill::backends {
 /// The part of WaitRows that all SQL stores share. Each database adds the statements and the search for expired leases.
 class StoredWaits : public WaitRows {
  public:
-  explicit StoredWaits(OpenStore& store) : open_(store) {}
+  explicit StoredWaits(OpenStore& store) : open_store_(store) {}
 
   std::vector<StoredWait> read(Status status, Timestamp after, const WaitIndexPosition& below, std::size_t most) final {
-    return open_.guarded("read waits", [&] {
-      Statement& query = add_place(statement(open_.rows().text("waits"), status).add(after), below);
+    return open_store_.guarded("read waits", [&] {
+      Statement& query = bind_resume_position(statement(open_store_.rows().text("waits"), status).add(after), below);
       return rows_of(query.add(most), [&](const Statement& row) {
         return StoredWait{{row.time(0), row.integer(1), row.integer(2)},
                           {status, row.time(0), row.optional_time(3), row.optional_time(4), row.integer(5) != 0}};
@@ -22,19 +22,19 @@ class StoredWaits : public WaitRows {
   }
 
   std::size_t restart(std::span<const StoredWait> restarts) override {
-    return open_.write("restart waits", [&] {
+    return open_store_.write("restart waits", [&] {
       std::vector<std::int64_t> ids;
       for (const StoredWait& one : restarts) ids.push_back(one.place.id);
-      const std::set<std::int64_t> locked = open_.table().try_lock_rows(ids);  // A later check retries these.
+      const std::set<std::int64_t> locked = open_store_.table().try_lock_rows(ids);  // A later check retries these.
       ids.clear();
       for (const auto& [place, wait] : restarts) {
         if (locked.contains(place.id)) continue;
-        Statement& row = statement(open_.rows().text("restart_wait"), wait.status);
+        Statement& row = statement(open_store_.rows().text("restart_wait"), wait.status);
         row.add(wait.end, wait.changed, wait.claimed).add_id(place.id).add(place.end);
         if (row.run() != 0) ids.push_back(place.id);
       }
-      open_.table().show(ids);
-      open_.start_over();
+      open_store_.table().show(ids);
+      open_store_.start_over();
       return ids.size();
     });
   }
@@ -50,9 +50,9 @@ class StoredWaits : public WaitRows {
   /// Prepares the query `waits` or `restart_wait` for the events of that status.
   virtual Statement& statement(std::string_view text, Status status) = 0;
   /// Adds the parameters that tell the query `waits` where to continue.
-  virtual Statement& add_place(Statement& query, const WaitIndexPosition& below) = 0;
+  virtual Statement& bind_resume_position(Statement& query, const WaitIndexPosition& below) = 0;
 
-  OpenStore& open_;
+  OpenStore& open_store_;
 };
 
 }  // namespace waybill::backends

@@ -9,7 +9,7 @@ namespace waybill::backends {
 /// Matches an offset at the end of a time.
 inline constexpr const char* kOffsetPattern = "'(Z|[-+]..:..)$'";
 /// Matches a count from 1970, which may have a fraction.
-inline constexpr const char* kCountPattern = "'^[0-9]+([.][0-9]+|)$'";
+inline constexpr const char* kEpochNumberPattern = "'^[0-9]+([.][0-9]+|)$'";
 
 /// Matches a time of ISO 8601 on a day that exists. Seconds and the offset may be missing.
 [[nodiscard]] inline std::string iso_time_pattern() {

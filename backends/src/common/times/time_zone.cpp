@@ -23,7 +23,7 @@ bool is_in_convertible_range(Timestamp time) {
 }
 
 /// Accepts a space in place of `+`, which is how form encoding delivers it.
-std::optional<Duration> offset_named(std::string_view text) {
+std::optional<Duration> parse_fixed_offset(std::string_view text) {
   TextCursor cursor(text);
   const bool utc = cursor.skip("UTC") || cursor.skip("utc") || cursor.skip("GMT") || cursor.skip("Z");
   if (utc && cursor.done()) return Duration{0};
@@ -96,7 +96,7 @@ std::optional<Timestamp> parse_tz_rule_date(TextCursor& text, int year) {
 }
 
 /// A file lists changes up to some year, and ends with the rule for all later ones: `CET-1CEST,M3.5.0,M10.5.0/3`.
-void follow_rule(std::string_view rule, Timestamp listed_until, ZoneHistory& history) {
+void apply_posix_tz_rule(std::string_view rule, Timestamp listed_until, ZoneHistory& history) {
   TextCursor text(rule);
   const auto skip_name = [&] { text.skip("<") ? text.skip_past('>') : void(text.letters()); };
   skip_name();
@@ -138,14 +138,14 @@ std::optional<ZoneHistory> read_zone_file(std::string_view bytes) {
     at = Timestamp{std::chrono::seconds{second}};
     history.add(at, offset_of(number_at(bytes, kinds + index, 1)));
   }
-  follow_rule(bytes.substr(static_cast<std::size_t>(size(8)) + 1), at, history);
+  apply_posix_tz_rule(bytes.substr(static_cast<std::size_t>(size(8)) + 1), at, history);
   return history;
 }
 
 }  // namespace
 
 std::shared_ptr<const TimeZone> TimeZone::find(std::string_view text) {
-  if (const std::optional<Duration> offset = offset_named(text))
+  if (const std::optional<Duration> offset = parse_fixed_offset(text))
     return std::make_shared<const TimeZone>(format_offset(*offset), *offset, Changes{});
   std::optional<ZoneHistory> history = read_zone_file(zone_file(text));
   if (!history) return nullptr;

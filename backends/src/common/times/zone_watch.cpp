@@ -19,17 +19,17 @@ namespace {
 
 using Minutes = std::chrono::minutes;
 
-constexpr std::size_t kNewestLookedAt = 32;
-constexpr std::chrono::seconds kPatrolEvery{3};
-constexpr Duration kWritersSkew = Minutes{1};       ///< A writer's clock may be ahead by so much.
-constexpr Duration kPromptly = Minutes{2};          ///< A prompt relay sees or claims an event within this time.
-constexpr Duration kReportedAgeError = Minutes{5};  ///< A larger error in the ages is reported.
-constexpr Duration kLeastZoneShift = Minutes{15};
-constexpr Duration kSameStatement = std::chrono::seconds{2};
-constexpr Duration kMostZoneShift = std::chrono::hours{26};
+constexpr std::size_t kSampledEventCount = 32;
+constexpr std::chrono::seconds kZoneCheckInterval{3};
+constexpr Duration kMaxWriterClockSkew = Minutes{1};  ///< A writer's clock may be ahead by so much.
+constexpr Duration kPromptClaimDelay = Minutes{2};    ///< A prompt relay sees or claims an event within this time.
+constexpr Duration kReportedAgeError = Minutes{5};    ///< A larger error in the ages is reported.
+constexpr Duration kMinZoneShift = Minutes{15};
+constexpr Duration kSameStatementTolerance = std::chrono::seconds{2};
+constexpr Duration kMaxZoneShift = std::chrono::hours{26};
 
 /// Returns the smallest offset of any real zone that is not below `least`.
-std::optional<Duration> zone_from(Duration least) {
+std::optional<Duration> smallest_zone_offset_from(Duration least) {
   constexpr std::array kBetweenHours{-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825};  // minutes
   Duration zone = std::max(std::chrono::ceil<std::chrono::hours>(least), std::chrono::hours{-11});
   for (const int minutes : kBetweenHours)
@@ -56,43 +56,44 @@ Duration create_time_lead(const Event& event, Timestamp now) {
          std::clamp(known_to_exist_at(event, now), Timestamp{}, TimeZone::kEndOfConvertibleTimes);
 }
 
-bool fits_shift(Duration lead, Duration shift) { return lead <= shift + kWritersSkew && lead >= shift - kPromptly; }
+bool fits_shift(Duration lead, Duration shift) {
+  return lead <= shift + kMaxWriterClockSkew && lead >= shift - kPromptClaimDelay;
+}
 
 /// Returns true if neither a retry nor a schedule can explain a late claim.
-bool had_no_wait(const Event& event, Timestamp now) {
+bool had_no_retry_or_schedule(const Event& event, Timestamp now) {
   return event.retry_count == 0 &&
-         (!event.next_retry_time || *event.next_retry_time < known_to_exist_at(event, now) - kLeastZoneShift);
+         (!event.next_retry_time || *event.next_retry_time < known_to_exist_at(event, now) - kMinZoneShift);
 }
 
 /// Returns the westward shift that explains the event's times, assuming that it was seen promptly.
-std::optional<Duration> western_shift(const Event& event, Timestamp now, Duration assumed) {
+std::optional<Duration> westward_shift_of_event(const Event& event, Timestamp now, Duration assumed) {
   const Duration lead = create_time_lead(event, now);
-  const std::optional<Duration> zone = zone_from(assumed + lead - kWritersSkew);
-  if (!zone || *zone >= assumed || !fits_shift(lead, *zone - assumed) || !had_no_wait(event, now)) return std::nullopt;
+  const std::optional<Duration> zone = smallest_zone_offset_from(assumed + lead - kMaxWriterClockSkew);
+  if (!zone || *zone >= assumed || !fits_shift(lead, *zone - assumed) || !had_no_retry_or_schedule(event, now))
+    return std::nullopt;
   return *zone - assumed;
 }
 
 // One old event proves nothing, since it may have waited. But a backlog does not delay each by the same hours.
-std::optional<Duration> steady_western_shift(std::span<const Event> events, Timestamp now, Duration assumed) {
+std::optional<Duration> consistent_westward_shift(std::span<const Event> events, Timestamp now, Duration assumed) {
   std::vector<const Event*> claimed;
   for (const Event& event : events)
-    if (was_claimed_by_us(event) && had_no_wait(event, now)) claimed.push_back(&event);
+    if (was_claimed_by_us(event) && had_no_retry_or_schedule(event, now)) claimed.push_back(&event);
   if (claimed.size() < 3) return std::nullopt;
-  const std::optional<Duration> shift = western_shift(*claimed.front(), now, assumed);
-  const auto agrees = [&](const Event* event) { return western_shift(*event, now, assumed) == shift; };
-  const bool apart =
-      *claimed.front()->last_publish_time - *claimed.back()->last_publish_time > kPromptly + kWritersSkew;
+  const std::optional<Duration> shift = westward_shift_of_event(*claimed.front(), now, assumed);
+  const auto agrees = [&](const Event* event) { return westward_shift_of_event(*event, now, assumed) == shift; };
+  const bool apart = *claimed.front()->last_publish_time - *claimed.back()->last_publish_time >
+                     kPromptClaimDelay + kMaxWriterClockSkew;
   return apart && std::all_of(claimed.begin(), claimed.end(), agrees) ? shift : std::nullopt;
 }
 
 /// For a zone that is likely anyway, one event is enough: the newest, or one that seems older than earlier ones.
-bool shows_western_shift(std::span<const Event> events, Timestamp now, Duration shift) {
+bool shows_westward_shift(std::span<const Event> events, Timestamp now, Duration shift) {
   for (std::size_t at = 0; at < events.size(); ++at) {
     const Event& event = events[at];
-    if (!fits_shift(create_time_lead(event, now), shift) || !had_no_wait(event, now)) continue;
-    const auto is_later = [&](const Event& earlier) {
-      return earlier.create_time > event.create_time + kLeastZoneShift;
-    };
+    if (!fits_shift(create_time_lead(event, now), shift) || !had_no_retry_or_schedule(event, now)) continue;
+    const auto is_later = [&](const Event& earlier) { return earlier.create_time > event.create_time + kMinZoneShift; };
     if (at == 0 || std::any_of(events.begin() + static_cast<std::ptrdiff_t>(at), events.end(), is_later)) return true;
   }
   return false;
@@ -101,8 +102,8 @@ bool shows_western_shift(std::span<const Event> events, Timestamp now, Duration 
 /// Detects a due time from NOW() beside a create_time from the column's default.
 bool is_due_after_shift(const Event& event, Duration shift) {
   return event.publish_status == Status::pending && !event.last_publish_time && event.next_retry_time &&
-         *event.next_retry_time >= event.create_time + shift - kSameStatement &&
-         *event.next_retry_time <= event.create_time + shift + kSameStatement;
+         *event.next_retry_time >= event.create_time + shift - kSameStatementTolerance &&
+         *event.next_retry_time <= event.create_time + shift + kSameStatementTolerance;
 }
 
 std::string in_hours_and_minutes(Duration duration) {
@@ -118,47 +119,48 @@ ZoneWatch::ZoneWatch(OpenStore& store, IEventRepository& repository, StoreTimes&
     : store_(store),
       repository_(repository),
       times_(times),
-      real_time_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr),
+      uses_real_clock_(clock == nullptr || dynamic_cast<const SystemClock*>(clock) != nullptr),
       log_(std::move(log)) {}
 
 ZoneWatch::NewestEventsSample ZoneWatch::take_sample() {
   NewestEventsSample sample;
   sample.newest =
-      repository_.query({}, {.limit = kNewestLookedAt, .newest_first = true, .after_id = {}, .payloads = false});
+      repository_.query({}, {.limit = kSampledEventCount, .newest_first = true, .after_id = {}, .payloads = false});
   sample.offsets = store_.guarded("time zone", [&] { return times_.offsets(); });
-  sample.counts_only = times_.counts_only();
+  sample.has_only_epoch_times = times_.has_only_epoch_times();
   sample.now = repository_.now();
   return sample;
 }
 
-std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_in(const NewestEventsSample& sample,
-                                                              std::optional<Timestamp> waiting) {
+std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::detect_writer_shift(const NewestEventsSample& sample,
+                                                                         std::optional<Timestamp> waiting) {
   const std::vector<Event>& events = sample.newest;
   const Timestamp now = sample.now;
   const StoreTimes::Offsets& offsets = sample.offsets;
   if (now < kEarliestSetClock) return std::nullopt;
   const Duration to_server = offsets.server.value_or(offsets.assumed) - offsets.assumed;
   Duration ahead{};
-  const auto note = [&](Duration lead) { ahead = lead <= kMostZoneShift ? std::max(ahead, lead) : ahead; };
+  const auto note = [&](Duration lead) { ahead = lead <= kMaxZoneShift ? std::max(ahead, lead) : ahead; };
   if (waiting > now) note(*waiting - now);
   for (const Event& event : events)
-    if (event.create_time > now && !(sample.counts_only && is_final(event.publish_status)))
+    if (event.create_time > now && !(sample.has_only_epoch_times && is_final(event.publish_status)))
       note(create_time_lead(event, now));
-  if (ahead > kLeastZoneShift) {
-    const bool by_server = ahead <= to_server + kWritersSkew;
-    const std::optional<Duration> zone = by_server ? offsets.server : zone_from(offsets.assumed + ahead - kWritersSkew);
+  if (ahead > kMinZoneShift) {
+    const bool by_server = ahead <= to_server + kMaxWriterClockSkew;
+    const std::optional<Duration> zone =
+        by_server ? offsets.server : smallest_zone_offset_from(offsets.assumed + ahead - kMaxWriterClockSkew);
     return WriterTimeShift{zone ? *zone - offsets.assumed : ahead, zone};
   }
   if (ahead > kReportedAgeError) return WriterTimeShift{ahead, std::nullopt};
-  if (sample.counts_only) return std::nullopt;
-  if (const std::optional<Duration> shift = steady_western_shift(events, now, offsets.assumed))
+  if (sample.has_only_epoch_times) return std::nullopt;
+  if (const std::optional<Duration> shift = consistent_westward_shift(events, now, offsets.assumed))
     return WriterTimeShift{*shift, offsets.assumed + *shift};
   if (offsets.told) return std::nullopt;  // The checks below are only hints, which a configured zone outweighs.
   for (const Duration shift : {to_server, -offsets.assumed}) {
-    if (shift < -kLeastZoneShift && shows_western_shift(events, now, shift))
+    if (shift < -kMinZoneShift && shows_westward_shift(events, now, shift))
       return WriterTimeShift{shift, offsets.assumed + shift};
     const auto shows_shift = [&](const Event& event) { return is_due_after_shift(event, shift); };
-    if (std::chrono::abs(shift) > kLeastZoneShift && std::any_of(events.begin(), events.end(), shows_shift))
+    if (std::chrono::abs(shift) > kMinZoneShift && std::any_of(events.begin(), events.end(), shows_shift))
       return WriterTimeShift{shift, offsets.assumed + shift, true};
   }
   return std::nullopt;
@@ -170,8 +172,9 @@ std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_of_arrivals(const New
   std::optional<Duration> common;
   for (const Event& event : sample.newest) {
     if (std::find(checked_event_ids_.begin(), checked_event_ids_.end(), event.id) != checked_event_ids_.end()) break;
-    const std::optional<Duration> shift = western_shift(event, sample.now, sample.offsets.assumed);
-    if (!shift || shift != common.value_or(*shift) || event.create_time - *shift < *last_check_time_ - kPatrolEvery)
+    const std::optional<Duration> shift = westward_shift_of_event(event, sample.now, sample.offsets.assumed);
+    if (!shift || shift != common.value_or(*shift) ||
+        event.create_time - *shift < *last_check_time_ - kZoneCheckInterval)
       return std::nullopt;
     common = shift;
   }
@@ -181,11 +184,11 @@ std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_of_arrivals(const New
 Finding ZoneWatch::finding_of(const WriterTimeShift& shift, const NewestEventsSample& sample) {
   const StoreTimes::Offsets& offsets = sample.offsets;
   const std::string size = in_hours_and_minutes(shift.size);
-  if (!shift.zone || sample.counts_only)
+  if (!shift.zone || sample.has_only_epoch_times)
     return {Finding::Level::warning, "future-times",
             "events say that they were created up to " + size + " from now, so their ages are not known",
             std::string("unless this clock was set back, correct their writer's clock") +
-                (sample.counts_only ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
+                (sample.has_only_epoch_times ? ", and let it count from 1970 in UTC, not in its time zone" : "")};
   const bool east = shift.size > Duration{0};
   const std::string zone = format_offset(*shift.zone);
   return {Finding::Level::warning, "time-zone",
@@ -206,11 +209,12 @@ bool ZoneWatch::is_first_report(const WriterTimeShift& shift) const {
 
 std::vector<Finding> ZoneWatch::findings() {
   std::vector<Finding> findings = store_.guarded("time zone", [&] { return times_.findings(); });
-  if (!real_time_) return findings;
-  std::vector<Event> first = repository_.sample_backlog(kNewestLookedAt);
+  if (!uses_real_clock_) return findings;
+  std::vector<Event> first = repository_.sample_backlog(kSampledEventCount);
   std::erase_if(first, [](const Event& event) { return event.publish_status != Status::pending; });
   const NewestEventsSample sample = take_sample();
-  if (const auto shift = shift_in(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
+  if (const auto shift =
+          detect_writer_shift(sample, first.empty() ? std::nullopt : std::optional(first.front().create_time))) {
     (void)is_first_report(*shift);
     findings.push_back(finding_of(*shift, sample));
   }
@@ -218,14 +222,14 @@ std::vector<Finding> ZoneWatch::findings() {
 }
 
 void ZoneWatch::check_new_events() {
-  if (!real_time_ || times_.counts_only() || std::chrono::steady_clock::now() < next_check_time_) return;
-  next_check_time_ = std::chrono::steady_clock::now() + kPatrolEvery;
+  if (!uses_real_clock_ || times_.has_only_epoch_times() || std::chrono::steady_clock::now() < next_check_time_) return;
+  next_check_time_ = std::chrono::steady_clock::now() + kZoneCheckInterval;
   // A relay may have only the privileges to deliver.
   tolerating({ErrorCode::denied}, [&] {
-    times_.follow_zone();
+    times_.reload_time_zone();
     if (!log_) return;
     const NewestEventsSample sample = take_sample();
-    std::optional<WriterTimeShift> shift = shift_in(sample, std::nullopt);
+    std::optional<WriterTimeShift> shift = detect_writer_shift(sample, std::nullopt);
     if (!shift) shift = shift_of_arrivals(sample);
     last_check_time_ = sample.now;
     checked_event_ids_ = ids_of(sample.newest);
@@ -235,19 +239,19 @@ void ZoneWatch::check_new_events() {
   });
 }
 
-std::optional<Timestamp> ZoneWatch::true_time(std::optional<Timestamp> created) {
-  if (!real_time_ || !created) return created;
+std::optional<Timestamp> ZoneWatch::corrected_create_time(std::optional<Timestamp> created) {
+  if (!uses_real_clock_ || !created) return created;
   const Timestamp now = repository_.now();
   // Right and wrong writers may share a table. One to the east is ahead, or has the whole seconds of NOW().
-  const bool ahead = *created > now + kLeastZoneShift;
-  const bool may_be_east = ahead || (!times_.counts_only() && is_whole_second(*created));
-  const bool may_be_west = !times_.counts_only() && *created < now - kLeastZoneShift;
+  const bool ahead = *created > now + kMinZoneShift;
+  const bool may_be_east = ahead || (!times_.has_only_epoch_times() && is_whole_second(*created));
+  const bool may_be_west = !times_.has_only_epoch_times() && *created < now - kMinZoneShift;
   if (!may_be_east && !may_be_west) return created;
-  const std::optional<WriterTimeShift> shift = shift_in(take_sample(), created);
+  const std::optional<WriterTimeShift> shift = detect_writer_shift(take_sample(), created);
   if (!shift || !shift->zone || shift->due_times_only || !(shift->size > Duration{0} ? may_be_east : may_be_west))
     return created;
   // If the correction would put it in the future, its writer was right, or wrong by much more.
-  return *created - shift->size <= now + kWritersSkew ? std::min(*created - shift->size, now) : *created;
+  return *created - shift->size <= now + kMaxWriterClockSkew ? std::min(*created - shift->size, now) : *created;
 }
 
 }  // namespace waybill::backends

@@ -26,7 +26,7 @@ class ZoneWatch {
   /// Checks new events every few seconds and logs each finding once. A relay may call it as often as it likes.
   void check_new_events();
   /// Corrects a create_time by its writer's offset, as far as that can be inferred.
-  [[nodiscard]] std::optional<Timestamp> true_time(std::optional<Timestamp> created);
+  [[nodiscard]] std::optional<Timestamp> corrected_create_time(std::optional<Timestamp> created);
 
  private:
   /// The amount by which the writers' times are ahead of the assumed zone.
@@ -39,13 +39,13 @@ class ZoneWatch {
     std::vector<Event> newest;  ///< The newest comes first.
     Timestamp now{};
     StoreTimes::Offsets offsets{};
-    bool counts_only{false};
+    bool has_only_epoch_times{false};
   };
 
   [[nodiscard]] NewestEventsSample take_sample();
   /// `waiting` is the create_time of one more event, which is unfinished.
-  [[nodiscard]] static std::optional<WriterTimeShift> shift_in(const NewestEventsSample& sample,
-                                                               std::optional<Timestamp> waiting);
+  [[nodiscard]] static std::optional<WriterTimeShift> detect_writer_shift(const NewestEventsSample& sample,
+                                                                          std::optional<Timestamp> waiting);
   [[nodiscard]] std::optional<WriterTimeShift> shift_of_arrivals(const NewestEventsSample& sample) const;
   [[nodiscard]] static Finding finding_of(const WriterTimeShift& shift, const NewestEventsSample& sample);
   /// Returns true once per process and table, because each worker of a relay has a store of its own.
@@ -54,7 +54,7 @@ class ZoneWatch {
   OpenStore& store_;
   IEventRepository& repository_;
   StoreTimes& times_;
-  bool real_time_;
+  bool uses_real_clock_;
   LogSink log_;
   std::chrono::steady_clock::time_point next_check_time_{};
   // The time of the last check_new_events(), and the ids of the events that it saw.

@@ -37,8 +37,8 @@ std::uint64_t hash_of_counts(const KeyCounts& counts) {
 Day day_of_key(const CountKey& key) { return Day{std::chrono::days{key.day}}; }
 
 // Returns whether new events were recently found among old ids. A deadline too far ahead comes from a wrong clock.
-bool has_scattered_ids(const CountBlocks& all, std::int64_t now) {
-  return now < all.scattered_until && all.scattered_until <= now + 2 * kAuditIntervalMicros;
+bool has_recent_random_ids(const CountBlocks& all, std::int64_t now) {
+  return now < all.random_ids_until_micros && all.random_ids_until_micros <= now + 2 * kAuditIntervalMicros;
 }
 
 /// Plans one rollup from the counts that the previous rollup saved for each block of ids.
@@ -53,7 +53,7 @@ class BlockRollup {
   BlockRollup(Table& table, Timestamp now, std::int64_t cursor)
       : table_(table),
         statements_(table.upkeep()),
-        now_(now.time_since_epoch().count()),
+        now_micros_(now.time_since_epoch().count()),
         rank_mask_(table.traits().signed_ids || statements_.driver().id_before(-1, 0) ? 0 : INT64_MIN),
         plan_{.cursor = cursor, .counted = {}, .left = {}, .queued = {}} {}
 
@@ -64,18 +64,18 @@ class BlockRollup {
     state_ = CountBlocks::from_note(noted);
     // If the daily counts are not as the last rollup by blocks left them, another kind of rollup has run. It may have
     // taken a changed day from the queue, so the saved blocks can't be trusted and all rows are counted again.
-    if (state_.blocks.size() == 1 || state_.written_hash != hash_of_counts(stored_counts_))
-      state_ = {.audit_begun = now_, .scattered_until = state_.scattered_until};
-    read_newest_blocks();
-    read_block(0);  // A second id generator may insert rows below all existing ids.
-    read_where_unfinished_differ();
-    read_queued_and_purged();
+    if (state_.blocks.size() == 1 || state_.daily_counts_hash != hash_of_counts(stored_counts_))
+      state_ = {.audit_started_micros = now_micros_, .random_ids_until_micros = state_.random_ids_until_micros};
+    recount_newest_blocks();
+    recount_block(0);  // A second id generator may insert rows below all existing ids.
+    recount_changed_unfinished();
+    recount_queued_and_purged();
     audit();
     if (reached_end_) compare_days(limit);
-    plan_.more = plan_.more || !reached_end_ || state_.audited != kLastRank;
+    plan_.more = plan_.more || !reached_end_ || state_.last_audited_rank != kLastRank;
     merge_blocks(state_.blocks);
-    state_.purged = purged_;
-    state_.written_hash = hash_of_counts(stored_counts_);
+    state_.purged = purged_by_day_;
+    state_.daily_counts_hash = hash_of_counts(stored_counts_);
     if (std::string note = state_.to_note(); note != noted) plan_.blocks = std::move(note);
     return std::move(plan_);
   }
@@ -92,7 +92,7 @@ class BlockRollup {
       const CountKey key{row->integer(0), row->integer(2), std::string(row->text(1))};
       stored_counts_[key] = row->integer(3);
       recounted_[key] = row->integer(4);
-      purged_[key.day] += row->integer(4);
+      purged_by_day_[key.day] += row->integer(4);
     }
   }
 
@@ -102,13 +102,13 @@ class BlockRollup {
     std::array<std::int64_t, 2> seen{};
     std::array<IdRank, 2> highest{first, first};
     for (int table = 0; table < 2; ++table)
-      table_.add_key(table_.add_key(query, first ^ rank_mask_), last ^ rank_mask_).add(kUpkeepPage);
-    CountBlock page{.last = last, .is_fresh = true};
+      table_.add_key(table_.add_key(query, first ^ rank_mask_), last ^ rank_mask_).add(kMaintenancePageRows);
+    CountBlock page{.last = last, .is_recounted = true};
     const std::vector<Row> rows = rows_of(query, [&](const Statement& row) {
       const IdRank rank = row.integer(0) ^ rank_mask_;
       const std::size_t table = row.integer(4) == 0 ? 0 : 1;
       highest[table] = std::max(highest[table], rank);
-      if (++seen[table] == kUpkeepPage) page.last = std::min(page.last, highest[table]);
+      if (++seen[table] == kMaintenancePageRows) page.last = std::min(page.last, highest[table]);
       return Row{rank, {row.integer(1), row.integer(3), counted_type(statements_, row.text(2))}, !row.is_null(1)};
     });
     for (const Row& row : rows)
@@ -129,22 +129,23 @@ class BlockRollup {
   }
 
   /// Recounts a block, and splits it if it has more than a page of rows. Returns how many rows it has gained.
-  std::int64_t read_block(std::size_t at) {
+  std::int64_t recount_block(std::size_t at) {
     std::vector<CountBlock>& blocks = state_.blocks;
-    if (blocks[at].is_fresh) return 0;
+    if (blocks[at].is_recounted) return 0;
     const CountBlock old = std::move(blocks[at]);
     const std::int64_t read_before = rows_read_;
     std::vector<CountBlock> parts;
     for (IdRank first = at == 0 ? kFirstRank : blocks[at - 1].last + 1;; first = parts.back().last + 1) {
       const bool stops = old.last == kLastRank && rows_read_ >= kMaxRowsPerRollup;
       reached_end_ = reached_end_ && !stops;
-      parts.push_back(stops ? CountBlock{.is_fresh = true} : read_page(first, old.last));
+      parts.push_back(stops ? CountBlock{.is_recounted = true} : read_page(first, old.last));
       merge_blocks(parts);
       if (parts.back().last == old.last) break;
     }
     record_purged(old, parts);
     const std::int64_t gained = rows_read_ - read_before - old.rows;
-    if (gained > 0 && old.last < first_recent_rank_) state_.scattered_until = now_ + kAuditIntervalMicros;
+    if (gained > 0 && old.last < first_recent_rank_)
+      state_.random_ids_until_micros = now_micros_ + kAuditIntervalMicros;
     auto place = blocks.erase(blocks.begin() + static_cast<std::ptrdiff_t>(at));
     for (CountBlock& part : parts) place = blocks.insert(place, std::move(part)) + 1;
     return gained;
@@ -169,22 +170,22 @@ class BlockRollup {
 
   /// Recounts the last block, which has the new events. Then recounts earlier blocks for as long as their sizes have
   /// changed, which happens when a transaction with lower ids commits late, or when rows are deleted.
-  void read_newest_blocks() {
+  void recount_newest_blocks() {
     const std::size_t end = state_.blocks.size() - 1;
-    const std::int64_t added = read_block(end);
+    const std::int64_t added = recount_block(end);
     std::int64_t behind = 0;
     for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata);
          behind += state_.blocks[at].rows)
       first_recent_rank_ = state_.blocks[at].last;
     std::int64_t unchanged = 0;
-    for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kUpkeepPage);) {
+    for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kMaintenancePageRows);) {
       unchanged += state_.blocks[at].rows;
-      if (read_block(at) != 0) unchanged = 0;
+      if (recount_block(at) != 0) unchanged = 0;
     }
   }
 
   /// Recounts the blocks in which an unfinished event has appeared, vanished or changed its status.
-  void read_where_unfinished_differ() {
+  void recount_changed_unfinished() {
     const std::vector<CountBlock>& blocks = state_.blocks;
     std::vector<std::uint64_t> hashes(blocks.size());
     for (const Query row(statements_.named("unfinished_ids").streamed()); row->next();) {
@@ -194,34 +195,35 @@ class BlockRollup {
       hashes[static_cast<std::size_t>(at)] += hash_with_status(id, row->integer(1));
     }
     for (std::size_t at = hashes.size(); at-- > 0;)
-      if (hashes[at] != blocks[at].unfinished_hash) read_block(at);
+      if (hashes[at] != blocks[at].unfinished_hash) recount_block(at);
   }
 
   /// Recounts the blocks with finished events of a day that is queued for recounting, or whose purged events are not
   /// all accounted for. Purges remove the lowest ids first, so the first few blocks usually account for all of them.
-  void read_queued_and_purged() {
+  void recount_queued_and_purged() {
     const auto needs_recount = [&](const KeyCounts::value_type& one) {
       const CountKey& key = one.first;
-      return key.is_finished() &&
-             (state_.purged[key.day] != purged_[key.day] || (reached_end_ && plan_.queued.contains(day_of_key(key))));
+      return key.is_finished() && (state_.purged[key.day] != purged_by_day_[key.day] ||
+                                   (reached_end_ && plan_.queued.contains(day_of_key(key))));
     };
     for (std::size_t at = 0; at < state_.blocks.size(); ++at)
-      if (std::any_of(state_.blocks[at].counts.begin(), state_.blocks[at].counts.end(), needs_recount)) read_block(at);
+      if (std::any_of(state_.blocks[at].counts.begin(), state_.blocks[at].counts.end(), needs_recount))
+        recount_block(at);
   }
 
   /// Recounts all blocks, over several calls if they are large. Only this finds an event with an old id that was
   /// inserted and finished between two rollups.
   void audit() {
-    const bool is_due = std::abs(now_ - state_.audit_begun) >= kAuditIntervalMicros;
-    if (state_.audited == kLastRank && (is_due || has_scattered_ids(state_, now_))) {
-      state_.audited = kFirstRank;
-      if (is_due) state_.audit_begun = now_;
+    const bool is_due = std::abs(now_micros_ - state_.audit_started_micros) >= kAuditIntervalMicros;
+    if (state_.last_audited_rank == kLastRank && (is_due || has_recent_random_ids(state_, now_micros_))) {
+      state_.last_audited_rank = kFirstRank;
+      if (is_due) state_.audit_started_micros = now_micros_;
     }
     const std::int64_t most = rows_read_ + kMaxRowsPerRollup;
     for (std::size_t at = 0; at < state_.blocks.size() && rows_read_ < most; ++at) {
-      if (state_.blocks[at].last <= state_.audited) continue;
-      state_.audited = state_.blocks[at].last;
-      read_block(at);
+      if (state_.blocks[at].last <= state_.last_audited_rank) continue;
+      state_.last_audited_rank = state_.blocks[at].last;
+      recount_block(at);
     }
   }
 
@@ -242,18 +244,18 @@ class BlockRollup {
         const auto& [type, status] = change.key;
         stored_counts_[{day_number(day), static_cast<std::int64_t>(status), type}] =
             static_cast<std::int64_t>(change.events);
-        purged_[day_number(day)] += static_cast<std::int64_t>(change.deleted);
+        purged_by_day_[day_number(day)] += static_cast<std::int64_t>(change.deleted);
       }
     }
   }
 
   Table& table_;
   Statements& statements_;
-  const std::int64_t now_;
+  const std::int64_t now_micros_;
   const std::int64_t rank_mask_;  ///< An exclusive or with it turns an id into its rank, and back.
   KeyCounts stored_counts_;       ///< The stored daily counts. compare_days() applies the plan's changes to them.
   KeyCounts recounted_;           ///< The counts of purged events, to which compare_days() adds those of the blocks.
-  CountsByDay purged_;
+  CountsByDay purged_by_day_;
   CountBlocks state_;
   IdRank first_recent_rank_{
       kFirstRank};  ///< A new row in a block that ends before this rank is too far back to be a late commit.
@@ -268,9 +270,9 @@ RollupPlan plan_rollup_by_blocks(Table& table, Timestamp now, std::int64_t curso
   return BlockRollup(table, now, cursor).plan(limit);
 }
 
-std::int64_t rows_of_each_rollup(std::string_view note, Timestamp now) {
+std::int64_t rows_reread_per_rollup(std::string_view note, Timestamp now) {
   const CountBlocks all = CountBlocks::from_note(note);
-  const bool audits = has_scattered_ids(all, now.time_since_epoch().count());
+  const bool audits = has_recent_random_ids(all, now.time_since_epoch().count());
   std::int64_t rows = 0;
   for (const CountBlock& block : all.blocks) rows += block.unfinished + (audits ? block.rows : 0);
   return rows;

@@ -12,6 +12,6 @@ namespace waybill::backends {
 [[nodiscard]] RollupPlan plan_rollup_by_blocks(Table& table, Timestamp now, std::int64_t cursor, std::size_t limit);
 /// Returns how many rows the next rollup will read even if nothing changes. `note` is the metadata entry that the last
 /// rollup saved.
-[[nodiscard]] std::int64_t rows_of_each_rollup(std::string_view note, Timestamp now);
+[[nodiscard]] std::int64_t rows_reread_per_rollup(std::string_view note, Timestamp now);
 
 }  // namespace waybill::backends

@@ -13,7 +13,7 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::size_t kMostCountBlocks = 64;
+constexpr std::size_t kMaxCountBlocks = 64;
 constexpr std::size_t kChecksumDigits = 16;
 
 std::string checksum_of_blocks(std::string_view words) { return detail::hex_digits(detail::fnv1a(words)); }
@@ -33,7 +33,7 @@ std::size_t cheapest_merge(const std::vector<CountBlock>& blocks) {
     double distance = rows - rows_before - size;
     if (open < size) distance = std::min(distance, rows_before - unfinished_before);
     if (open > 0) distance = std::min(distance, rows * unfinished_before / unfinished);
-    if (const double loss = blocks[at].rows == 0 ? 0 : size / (distance + kUpkeepPage); loss < least) {
+    if (const double loss = blocks[at].rows == 0 ? 0 : size / (distance + kMaintenancePageRows); loss < least) {
       least = loss;
       best = at;
     }
@@ -69,9 +69,9 @@ CountBlocks CountBlocks::from_note(std::string_view note) {
 std::string CountBlocks::to_note() const {
   std::string note;
   const auto put = [&](std::initializer_list<std::int64_t> numbers) {
-    for (const std::int64_t number : numbers) put_number(note, number);
+    for (const std::int64_t number : numbers) append_number_word(note, number);
   };
-  put({static_cast<std::int64_t>(written_hash), audit_begun, audited, scattered_until});
+  put({static_cast<std::int64_t>(daily_counts_hash), audit_started_micros, last_audited_rank, random_ids_until_micros});
   std::int64_t rows = 0;
   for (const CountBlock& block : blocks) {
     rows += block.rows;
@@ -79,7 +79,7 @@ std::string CountBlocks::to_note() const {
          std::ssize(block.counts)});
     for (const auto& [key, count] : block.counts) {
       put({key.day, key.status});
-      put_bytes(note, key.type);
+      append_hex_word(note, key.type);
       put({count, purged.contains(key.day) ? purged.at(key.day) : 0});
     }
   }
@@ -87,7 +87,7 @@ std::string CountBlocks::to_note() const {
 }
 
 void merge_blocks(std::vector<CountBlock>& blocks) {
-  while (blocks.size() > kMostCountBlocks) {
+  while (blocks.size() > kMaxCountBlocks) {
     const auto first = blocks.begin() + static_cast<std::ptrdiff_t>(cheapest_merge(blocks));
     CountBlock& second = first[1];
     second.rows += first->rows;

@@ -34,16 +34,16 @@ struct CountBlock {
   std::int64_t unfinished{0};
   std::uint64_t unfinished_hash{0};  ///< The sum of a hash of each unfinished event's id and status.
   KeyCounts counts{};
-  bool is_fresh{false};  ///< The running rollup has already recounted this block. It is not saved.
+  bool is_recounted{false};  ///< The running rollup has already recounted this block. It is not saved.
 };
 
 /// The whole metadata entry. Its blocks are in the order of their ids, and together cover every possible id.
 struct CountBlocks {
-  std::uint64_t written_hash{0};    ///< A hash of the daily counts as the last rollup by blocks left them.
-  std::int64_t audit_begun{0};      ///< When the last daily audit began. All times here are in microseconds.
-  IdRank audited{kLastRank};        ///< The audit has recounted the blocks up to this rank.
-  std::int64_t scattered_until{0};  ///< Until then, new events are expected to have any id.
-  CountsByDay purged{};             ///< For each day, how many events were purged and so are in no block.
+  std::uint64_t daily_counts_hash{0};       ///< A hash of the daily counts as the last rollup by blocks left them.
+  std::int64_t audit_started_micros{0};     ///< When the last daily audit began. All times here are in microseconds.
+  IdRank last_audited_rank{kLastRank};      ///< The audit has recounted the blocks up to this rank.
+  std::int64_t random_ids_until_micros{0};  ///< Until then, new events are expected to have any id.
+  CountsByDay purged{};                     ///< For each day, how many events were purged and so are in no block.
   std::vector<CountBlock> blocks{1};
 
   /// Returns one empty block for a note that is empty or malformed.

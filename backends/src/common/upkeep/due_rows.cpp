@@ -1,6 +1,6 @@
-// Implements DueRows, which finds the finished events that are old enough to be archived or purged ("due" here). It
-// walks the table by primary key, and remembers the oldest finish time in each range of keys so that it can skip ranges
-// with nothing due.
+// Implements RemovableRowFinder, which finds the finished events that are old enough to be archived or purged ("due"
+// here). It walks the table by primary key, and remembers the oldest finish time in each range of keys so that it can
+// skip ranges with nothing due.
 
 #include "common/upkeep/due_rows.hpp"
 
@@ -13,15 +13,15 @@
 namespace waybill::backends {
 namespace {
 
-constexpr std::size_t kMostDueRanges = 64;
+constexpr std::size_t kMaxFinishTimeRanges = 64;
 /// Where due rows are sparse, a window grows to at most this many pages. That bounds what one transaction searches.
 constexpr std::size_t kMaxPagesPerWindow = 20;
 /// A walk may reread this many rows for each due row that it finds without being throttled.
 constexpr std::int64_t kFreeRereadsPerDueRow = 10;
 
 Statement& finish_times_of(Table& table, const KeyBounds& keys, std::size_t limit) {
-  if (Statement* theirs = table.finish_times(keys, limit)) return *theirs;
-  return search_within(table, {table.upkeep(), table.upkeep().text("finish_times")}, keys, std::nullopt, limit);
+  if (Statement* theirs = table.finish_times_query(keys, limit)) return *theirs;
+  return bind_key_range_query(table, {table.upkeep(), table.upkeep().text("finish_times")}, keys, std::nullopt, limit);
 }
 
 KeyBound key_of_row(const Statement& row, std::size_t columns) {
@@ -38,26 +38,27 @@ KeyBound key_of_row(const Statement& row, std::size_t columns) {
 
 }  // namespace
 
-bool DueRows::has_any(Removal removal, Timestamp before) {
+bool RemovableRowFinder::has_any(Removal removal, Timestamp before) {
   begin(removal, before);
-  return is_walking_ = key_columns_ != 0 ? find_due_window() || can_remove({std::nullopt}) : can_remove({});
+  return is_walking_ = key_column_count_ != 0 ? find_due_window() || can_remove({std::nullopt}) : can_remove({});
 }
 
-std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove) {
+std::size_t RemovableRowFinder::remove_next_batch(Removal removal, Timestamp before, std::size_t limit,
+                                                  const Remove& remove) {
   // The flag is cleared first, so that the call after an exception begins a new walk.
   if (!std::exchange(is_walking_, false) || removal != removal_ || before != finished_before_) begin(removal, before);
-  if (key_columns_ == 0) return remove({}, limit);
+  if (key_column_count_ == 0) return remove({}, limit);
   std::size_t removed = 0;
-  while (removed == 0 && (left_in_batch_ != 0 || !unbatched_due_keys_.empty() || find_due_window())) {
-    if (left_in_batch_ == 0) {
-      left_in_batch_ = std::min(limit, unbatched_due_keys_.size());
-      batch_.after = std::exchange(batch_.last, unbatched_due_keys_[left_in_batch_ - 1]);
+  while (removed == 0 && (rows_left_in_batch_ != 0 || !unbatched_due_keys_.empty() || find_due_window())) {
+    if (rows_left_in_batch_ == 0) {
+      rows_left_in_batch_ = std::min(limit, unbatched_due_keys_.size());
+      batch_.after = std::exchange(batch_.last, unbatched_due_keys_[rows_left_in_batch_ - 1]);
       unbatched_due_keys_.erase(unbatched_due_keys_.begin(),
-                                unbatched_due_keys_.begin() + static_cast<std::ptrdiff_t>(left_in_batch_));
+                                unbatched_due_keys_.begin() + static_cast<std::ptrdiff_t>(rows_left_in_batch_));
     }
-    removed = remove({batch_, false}, std::min(limit, left_in_batch_));
-    left_in_batch_ -= removed;
-    if (removed == 0) postpone_window(std::exchange(left_in_batch_, 0));
+    removed = remove({batch_, false}, std::min(limit, rows_left_in_batch_));
+    rows_left_in_batch_ -= removed;
+    if (removed == 0) postpone_window(std::exchange(rows_left_in_batch_, 0));
   }
   if (removed == 0 && removal == Removal::purge) removed = remove({std::nullopt}, limit);
   is_walking_ = removed != 0;
@@ -67,7 +68,7 @@ std::size_t DueRows::step(Removal removal, Timestamp before, std::size_t limit, 
 // The oldest rows usually have the lowest keys, so the sample begins there. If that part is filled with events that are
 // unfinished or that a subscription still needs, the saved ranges say where else to look. The table and the archive are
 // queried separately, since a missing archive is itself a reason why rows stay in the table.
-std::size_t DueRows::sample(Removal removal, Timestamp before, std::size_t rows) {
+std::size_t RemovableRowFinder::sample(Removal removal, Timestamp before, std::size_t rows) {
   removal_ = removal;
   finished_before_ = before;
   walk_started_at_ = repository_.now();
@@ -75,8 +76,8 @@ std::size_t DueRows::sample(Removal removal, Timestamp before, std::size_t rows)
     return tolerating({ErrorCode::denied, ErrorCode::schema, ErrorCode::invalid}, count);
   };
   const std::size_t in_table = if_readable([&]() -> std::size_t {
-    key_columns_ = store_.guarded(doing(), [&] { return store_.table().bound_columns(); });
-    if (key_columns_ == 0) return 0;
+    key_column_count_ = store_.guarded(operation_name(), [&] { return store_.table().range_key_column_count(); });
+    if (key_column_count_ == 0) return 0;
     if (const std::size_t at_front = count_due_after({}, rows); at_front != 0) return at_front;
     load();
     std::size_t due = 0;
@@ -85,30 +86,32 @@ std::size_t DueRows::sample(Removal removal, Timestamp before, std::size_t rows)
   });
   if (in_table != 0 || removal == Removal::archive) return in_table;
   return if_readable([&] {
-    return store_.read(doing(), [&] { return count_finished(store_.table(), removal, before, rows, {std::nullopt}); });
+    return store_.read(operation_name(),
+                       [&] { return count_finished(store_.table(), removal, before, rows, {std::nullopt}); });
   });
 }
 
-std::size_t DueRows::count_due_after(const KeyBound& after, std::size_t rows) {
+std::size_t RemovableRowFinder::count_due_after(const KeyBound& after, std::size_t rows) {
   const Page page = read_page({after, {}}, static_cast<std::int64_t>(rows));
   if (page.due.empty()) return 0;
   const RemovalScope scope{KeyBounds{after, page.due.back()}, false};
-  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, finished_before_, rows, scope); });
+  return store_.read(operation_name(),
+                     [&] { return count_finished(store_.table(), removal_, finished_before_, rows, scope); });
 }
 
-void DueRows::begin(Removal removal, Timestamp before) {
+void RemovableRowFinder::begin(Removal removal, Timestamp before) {
   is_walking_ = false;
   removal_ = removal;
   finished_before_ = before;
   walk_started_at_ = repository_.now();
-  next_range_index_ = left_in_batch_ = 0;
+  next_range_index_ = rows_left_in_batch_ = 0;
   unbatched_due_keys_.clear();
   reread_rows_ = 0;
-  key_columns_ = store_.guarded(doing(), [&] {
+  key_column_count_ = store_.guarded(operation_name(), [&] {
     if (removal == Removal::archive) store_.table().require(Table::Use::archive);
-    return store_.table().bound_columns();
+    return store_.table().range_key_column_count();
   });
-  if (key_columns_ == 0 || throttle().is_paused_at(finished_before_)) return;
+  if (key_column_count_ == 0 || throttle().is_paused_at(finished_before_)) return;
   load();
   if (ranges_.size() == 1) return;
   // Check the saved ranges against the table's first page, and discard them if that page has removable rows which they
@@ -126,11 +129,11 @@ void DueRows::begin(Removal removal, Timestamp before) {
   ranges_.assign(1, {});
 }
 
-void DueRows::load() {
-  saved_text_ = (notes::kDueRanges + doing()).read(repository_);
+void RemovableRowFinder::load() {
+  saved_text_ = (notes::kDueRanges + operation_name()).read(repository_);
   ranges_.clear();
   for (MetadataReader words(saved_text_); words.has_more();) {
-    FinishTimeRange range{KeyBound(key_columns_)};
+    FinishTimeRange range{KeyBound(key_column_count_)};
     bool has_null = false;
     for (KeyValue& value : range.last) {
       value = {static_cast<Statement::Type>(words.number()), words.bytes()};
@@ -145,52 +148,53 @@ void DueRows::load() {
   ranges_.emplace_back();  // New rows go to the end, so that is always read.
 }
 
-void DueRows::save() {
+void RemovableRowFinder::save() {
   std::string text;
   std::int64_t rows = 0;
   for (const FinishTimeRange& range : ranges_) {
     rows += range.rows;
     if (range.last.empty()) break;
     for (const KeyValue& value : range.last) {
-      put_number(text, static_cast<std::int64_t>(value.type));
-      put_bytes(text, value.text);
+      append_number_word(text, static_cast<std::int64_t>(value.type));
+      append_hex_word(text, value.text);
     }
-    put_number(text, range.rows);
-    put_number(text, range.oldest.time_since_epoch().count());
+    append_number_word(text, range.rows);
+    append_number_word(text, range.oldest.time_since_epoch().count());
   }
   if (rows < kMinRowsForMetadata) text.clear();
   if (text != saved_text_)
-    tolerating({ErrorCode::full, ErrorCode::denied}, [&] { (notes::kDueRanges + doing()).write(repository_, text); });
+    tolerating({ErrorCode::full, ErrorCode::denied},
+               [&] { (notes::kDueRanges + operation_name()).write(repository_, text); });
   saved_text_ = std::move(text);
 }
 
-DueRows::Page DueRows::read_page(const KeyBounds& keys, std::int64_t size) {
+RemovableRowFinder::Page RemovableRowFinder::read_page(const KeyBounds& keys, std::int64_t size) {
   Page page;
-  store_.read(doing(), [&] {
+  store_.read(operation_name(), [&] {
     page = {{keys.last, 0, walk_started_at_}};
     std::int64_t rows = 0;
     for (const Query row(finish_times_of(store_.table(), keys, static_cast<std::size_t>(size))); row->next();) {
-      const Timestamp finished = row->optional_time(static_cast<int>(key_columns_)).value_or(Timestamp::max());
-      Timestamp& oldest = finished < finished_before_ ? page.oldest_due : page.kept.oldest;
+      const Timestamp finished = row->optional_time(static_cast<int>(key_column_count_)).value_or(Timestamp::max());
+      Timestamp& oldest = finished < finished_before_ ? page.oldest_due : page.remaining_range.oldest;
       oldest = std::min(oldest, finished);
-      if (finished < finished_before_) page.due.push_back(key_of_row(*row, key_columns_));
+      if (finished < finished_before_) page.due.push_back(key_of_row(*row, key_column_count_));
       if (++rows < size) continue;
-      KeyBound last = key_of_row(*row, key_columns_);
+      KeyBound last = key_of_row(*row, key_column_count_);
       page.is_full = last != keys.last && last != keys.after;
-      if (page.is_full) page.kept.last = std::move(last);
+      if (page.is_full) page.remaining_range.last = std::move(last);
     }
-    page.kept.rows = rows - std::ssize(page.due);
+    page.remaining_range.rows = rows - std::ssize(page.due);
   });
   return page;
 }
 
-bool DueRows::can_remove(const RemovalScope& scope) {
-  return store_.read(doing(), [&] { return count_finished(store_.table(), removal_, finished_before_, 1, scope); }) !=
-         0;
+bool RemovableRowFinder::can_remove(const RemovalScope& scope) {
+  return store_.read(operation_name(),
+                     [&] { return count_finished(store_.table(), removal_, finished_before_, 1, scope); }) != 0;
 }
 
 // Advances to the next window that has a removable row. At the end of the table, saves the ranges and returns false.
-bool DueRows::find_due_window() {
+bool RemovableRowFinder::find_due_window() {
   if (throttle().is_paused_at(finished_before_)) return false;
   for (merge_visited_ranges(); next_range_index_ < ranges_.size(); merge_visited_ranges()) {
     if (ranges_[next_range_index_].oldest >= finished_before_) {
@@ -210,20 +214,20 @@ bool DueRows::find_due_window() {
 
 // Reads pages from ranges_[next_range_index_] on, and replaces the ranges by what it finds. A full page splits its
 // range in two.
-void DueRows::read_window() {
+void RemovableRowFinder::read_window() {
   const auto passed = [&] { return next_range_index_ == 0 ? KeyBound{} : ranges_[next_range_index_ - 1].last; };
   window_begin_ = next_range_index_;
   batch_.last = passed();
   oldest_due_ = Timestamp::max();
   do {
     Page page = read_page({passed(), ranges_[next_range_index_].last});
-    if (ranges_[next_range_index_].oldest != Timestamp::min()) reread_rows_ += page.kept.rows;
+    if (ranges_[next_range_index_].oldest != Timestamp::min()) reread_rows_ += page.remaining_range.rows;
     reread_rows_ -= kFreeRereadsPerDueRow * std::ssize(page.due);
     for (KeyBound& key : page.due) unbatched_due_keys_.push_back(std::move(key));
     oldest_due_ = std::min(oldest_due_, page.oldest_due);
     if (page.is_full) ranges_.emplace(ranges_.begin() + static_cast<std::ptrdiff_t>(next_range_index_));
-    ranges_[next_range_index_++] = std::move(page.kept);
-  } while (!unbatched_due_keys_.empty() && std::ssize(unbatched_due_keys_) < kUpkeepPage / 2 &&
+    ranges_[next_range_index_++] = std::move(page.remaining_range);
+  } while (!unbatched_due_keys_.empty() && std::ssize(unbatched_due_keys_) < kMaintenancePageRows / 2 &&
            next_range_index_ - window_begin_ < kMaxPagesPerWindow && next_range_index_ < ranges_.size() &&
            ranges_[next_range_index_].oldest < finished_before_);
 }
@@ -231,7 +235,7 @@ void DueRows::read_window() {
 // Due rows may stay for a long time, because a subscription still needs them or because they are locked. To avoid
 // reading them in every pass, their ranges are tried again after as long as the rows are already overdue, and after a
 // tenth of the retention at the latest.
-void DueRows::postpone_window(std::size_t rows) {
+void RemovableRowFinder::postpone_window(std::size_t rows) {
   const Timestamp again =
       finished_before_ + (finished_before_ - std::max(oldest_due_, finished_before_ - longest_delay()));
   for (std::size_t at = window_begin_; at < next_range_index_; ++at)
@@ -242,7 +246,7 @@ void DueRows::postpone_window(std::size_t rows) {
 // Keeps the metadata entry small by merging neighbouring ranges that the walk has visited. It picks the pair with the
 // fewest rows in relation to the time until it is due, so only ranges that are read late become large. A large range is
 // split again when it is read.
-void DueRows::merge_visited_ranges() {
+void RemovableRowFinder::merge_visited_ranges() {
   const auto micros = [](Timestamp time) { return static_cast<double>(time.time_since_epoch().count()); };
   const auto loss_at = [&](std::size_t at) {
     const FinishTimeRange &first = ranges_[at], &second = ranges_[at + 1];
@@ -254,7 +258,7 @@ void DueRows::merge_visited_ranges() {
     std::size_t best = 0;
     for (std::size_t at = 1; at + 1 < closed; ++at)
       if (loss_at(at) < loss_at(best)) best = at;
-    if (closed < 2 || (closed <= kMostDueRanges && loss_at(best) != 0)) return;
+    if (closed < 2 || (closed <= kMaxFinishTimeRanges && loss_at(best) != 0)) return;
     ranges_[best + 1].rows += ranges_[best].rows;
     ranges_[best + 1].oldest = std::min(ranges_[best].oldest, ranges_[best + 1].oldest);
     ranges_.erase(ranges_.begin() + static_cast<std::ptrdiff_t>(best));

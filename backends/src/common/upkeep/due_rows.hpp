@@ -25,18 +25,19 @@ namespace waybill::backends {
 ///
 /// A walk visits the due ranges once, in the order of their keys, and then saves the entry. The class is
 /// thread-confined. Call it only while no transaction is open.
-class DueRows {
+class RemovableRowFinder {
  public:
   /// Removes at most the given number of events within the scope, and returns how many it removed.
   using Remove = std::function<std::size_t(const RemovalScope&, std::size_t)>;
 
-  DueRows(OpenStore& store, IEventRepository& repository) : store_(store), repository_(repository) {}
+  RemovableRowFinder(OpenStore& store, IEventRepository& repository) : store_(store), repository_(repository) {}
 
   /// Begins a walk, and returns whether any event that finished before `before` can be removed.
   [[nodiscard]] bool has_any(Removal removal, Timestamp before);
   /// Calls `remove` for the next batch of at most `limit` due rows, and returns how many were removed, or 0 at the end
   /// of the walk. Begins a new walk if `removal` or `before` differs from the last call.
-  [[nodiscard]] std::size_t step(Removal removal, Timestamp before, std::size_t limit, const Remove& remove);
+  [[nodiscard]] std::size_t remove_next_batch(Removal removal, Timestamp before, std::size_t limit,
+                                              const Remove& remove);
   /// Implements IOverdueRows::sample_overdue(). It overwrites the state of a walk, so use a separate object for it.
   [[nodiscard]] std::size_t sample(Removal removal, Timestamp before, std::size_t rows);
 
@@ -49,13 +50,13 @@ class DueRows {
   };
   /// The result of reading the keys and finish times of consecutive rows with one statement.
   struct Page {
-    FinishTimeRange kept{};  ///< The page as it will be without its due rows.
+    FinishTimeRange remaining_range{};  ///< The page as it will be without its due rows.
     std::vector<KeyBound> due{};
     Timestamp oldest_due{Timestamp::max()};
     bool is_full{false};
   };
 
-  [[nodiscard]] const char* doing() const { return removal_ == Removal::purge ? "purge" : "archive"; }
+  [[nodiscard]] const char* operation_name() const { return removal_ == Removal::purge ? "purge" : "archive"; }
   [[nodiscard]] RereadThrottle& throttle() { return throttles_[removal_ == Removal::purge ? 0 : 1]; }
   [[nodiscard]] Duration longest_delay() const {
     return (std::max(walk_started_at_, finished_before_) - finished_before_) / 10;
@@ -63,7 +64,7 @@ class DueRows {
   void begin(Removal removal, Timestamp before);
   void load();
   void save();
-  [[nodiscard]] Page read_page(const KeyBounds& keys, std::int64_t size = kUpkeepPage);
+  [[nodiscard]] Page read_page(const KeyBounds& keys, std::int64_t size = kMaintenancePageRows);
   [[nodiscard]] std::size_t count_due_after(const KeyBound& after, std::size_t rows);
   [[nodiscard]] bool can_remove(const RemovalScope& scope);
   [[nodiscard]] bool find_due_window();
@@ -77,7 +78,7 @@ class DueRows {
   Timestamp finished_before_{};
   Timestamp walk_started_at_{};
   bool is_walking_{false};
-  std::size_t key_columns_{1};  ///< See Table::bound_columns().
+  std::size_t key_column_count_{1};  ///< See Table::range_key_column_count().
   /// With random keys, every range soon has a due row, and each walk would read the whole table. These throttles, one
   /// for each Removal, then space the walks out. They use `finished_before_` as their clock.
   std::array<RereadThrottle, 2> throttles_{};
@@ -93,7 +94,7 @@ class DueRows {
   Timestamp oldest_due_{};
   std::vector<KeyBound> unbatched_due_keys_{};  ///< The due keys of the window that are not in a batch yet.
   KeyBounds batch_{};
-  std::size_t left_in_batch_{0};  ///< How many due rows of the current batch are still to be removed.
+  std::size_t rows_left_in_batch_{0};  ///< How many due rows of the current batch are still to be removed.
 };
 
 }  // namespace waybill::backends

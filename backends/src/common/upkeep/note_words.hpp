@@ -10,13 +10,15 @@
 namespace waybill::backends {
 
 /// The number of rows that maintenance reads with one statement.
-inline constexpr std::int64_t kUpkeepPage = 1000;
+inline constexpr std::int64_t kMaintenancePageRows = 1000;
 /// A table with fewer rows is read whole in each pass, which is cheaper than keeping a metadata entry about it.
 inline constexpr std::int64_t kMinRowsForMetadata = 5000;
 
-inline void put_number(std::string& note, std::int64_t number) { note.append(std::to_string(number)).push_back(' '); }
+inline void append_number_word(std::string& note, std::int64_t number) {
+  note.append(std::to_string(number)).push_back(' ');
+}
 
-inline void put_bytes(std::string& note, std::string_view bytes) {
+inline void append_hex_word(std::string& note, std::string_view bytes) {
   for (const char byte : bytes)
     for (const unsigned shift : {4U, 0U}) note += "0123456789abcdef"[(static_cast<unsigned char>(byte) >> shift) & 15U];
   note += ' ';
@@ -30,11 +32,11 @@ class MetadataReader {
 
   [[nodiscard]] bool has_more() const { return is_valid_ && !rest_.empty(); }
   [[nodiscard]] bool is_valid() const { return is_valid_; }
-  [[nodiscard]] std::int64_t number() { return parsed(word(), 10); }
+  [[nodiscard]] std::int64_t number() { return parse_integer(word(), 10); }
   [[nodiscard]] std::string bytes() {
     std::string bytes;
     for (std::string_view hex = word(); hex.size() >= 2; hex.remove_prefix(2))
-      bytes += static_cast<char>(parsed(hex.substr(0, 2), 16));
+      bytes += static_cast<char>(parse_integer(hex.substr(0, 2), 16));
     return bytes;
   }
 
@@ -45,7 +47,7 @@ class MetadataReader {
     if (is_valid_) rest_.remove_prefix(word.size() + 1);
     return word;
   }
-  std::int64_t parsed(std::string_view digits, int base) {
+  std::int64_t parse_integer(std::string_view digits, int base) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number, base);
     is_valid_ = is_valid_ && error == std::errc{} && end == digits.data() + digits.size();

@@ -24,25 +24,26 @@ void add_key_bound(const Table& table, Statement& statement, const KeyValue& key
 /// The conditions for a range of keys, in the form for which the database reads only that range of the index.
 class RangeConditions {
  public:
-  RangeConditions(const KeySearch& search, const KeyBounds& keys, bool is_numbered)
-      : key_(search.key), is_numbered_(is_numbered) {
+  RangeConditions(const KeyRangeQuery& search, const KeyBounds& keys, bool is_numbered)
+      : key_(search.key), uses_numbered_parameters_(is_numbered) {
     const bool by_rows = search.statements.driver().dialect->traits().seeks_row_values;
     // PostgreSQL may end a scan only by the first column of a row value, so columns that are equal stand apart.
     const std::size_t columns = by_rows ? std::min(keys.after.size(), keys.last.size()) : 0;
-    for (; equal_ + 1 < columns && keys.after[equal_] == keys.last[equal_]; ++equal_)
-      compare(" AND ", equal_, " = ", keys.last);
+    for (; equal_column_count_ + 1 < columns && keys.after[equal_column_count_] == keys.last[equal_column_count_];
+         ++equal_column_count_)
+      compare(" AND ", equal_column_count_, " = ", keys.last);
     for (const KeyBound* bound : {&keys.after, &keys.last})
       if (!bound->empty()) by_rows ? add_row(*bound, bound == &keys.last) : add_columns(*bound, bound == &keys.last);
   }
 
   [[nodiscard]] const std::string& text() const { return text_; }
   [[nodiscard]] const std::vector<const KeyValue*>& values() const { return values_; }
-  [[nodiscard]] std::size_t equal_columns() const { return equal_; }
+  [[nodiscard]] std::size_t equal_columns() const { return equal_column_count_; }
 
  private:
   void add_placeholder(const KeyValue& value) {
     text_ += '?';
-    if (is_numbered_) text_ += std::to_string(3 + values_.size());
+    if (uses_numbered_parameters_) text_ += std::to_string(3 + values_.size());
     values_.push_back(&value);
   }
   void compare(const char* before, std::size_t column, const char* comparison, const KeyBound& bound) {
@@ -51,9 +52,10 @@ class RangeConditions {
   }
   /// Adds `(a, b) > (?, ?)`.
   void add_row(const KeyBound& bound, bool is_last) {
-    for (std::size_t at = equal_; at < key_.size(); ++at) text_.append(at == equal_ ? " AND (" : ", ").append(key_[at]);
+    for (std::size_t at = equal_column_count_; at < key_.size(); ++at)
+      text_.append(at == equal_column_count_ ? " AND (" : ", ").append(key_[at]);
     text_ += is_last ? ") <= (" : ") > (";
-    for (std::size_t at = equal_; at < key_.size(); ++at) {
+    for (std::size_t at = equal_column_count_; at < key_.size(); ++at) {
       add_placeholder(bound[at]);
       text_ += at + 1 < key_.size() ? ", " : ")";
     }
@@ -70,22 +72,22 @@ class RangeConditions {
   }
 
   const std::vector<std::string>& key_;
-  bool is_numbered_;
-  std::size_t equal_{0};
+  bool uses_numbered_parameters_;
+  std::size_t equal_column_count_{0};
   std::string text_;
   std::vector<const KeyValue*> values_;
 };
 
 }  // namespace
 
-Statement& search_within(const Table& table, const KeySearch& search, const KeyBounds& keys,
-                         std::optional<Timestamp> before, std::size_t limit) {
+Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search, const KeyBounds& keys,
+                                std::optional<Timestamp> before, std::size_t limit) {
   // Where the query numbers its own two parameters, the bounds come after them.
   const bool is_numbered = before && search.statements.driver().dialect->traits().numbered_parameters;
   const RangeConditions range(search, keys, is_numbered);
   std::string conditions = range.text();
-  if (!search.unowed.empty()) conditions.append(" AND ").append(search.unowed);
-  const std::size_t form = (search.unowed.empty() ? 0U : 1U) | (keys.after.empty() ? 0U : 2U) |
+  if (!search.not_needed_condition.empty()) conditions.append(" AND ").append(search.not_needed_condition);
+  const std::size_t form = (search.not_needed_condition.empty() ? 0U : 1U) | (keys.after.empty() ? 0U : 2U) |
                            (keys.last.empty() ? 0U : 4U) | (range.equal_columns() << 3U);
   Statement& query =
       search.statements.get(search.text, kMainTable, {{"unowed", conditions}, {"table", kMainTable}}, form);
@@ -97,7 +99,8 @@ Statement& search_within(const Table& table, const KeySearch& search, const KeyB
 
 Statement& finished_within(Table& table, std::string_view name, const KeyBounds& keys, Timestamp before,
                            std::size_t limit) {
-  return search_within(table, {table.upkeep(), table.upkeep().text(name), unowed(table)}, keys, before, limit);
+  return bind_key_range_query(table, {table.upkeep(), table.upkeep().text(name), not_needed_condition(table)}, keys,
+                              before, limit);
 }
 
 }  // namespace waybill::backends

@@ -1,6 +1,6 @@
 #pragma once
 // Narrows the queries of a purge or an archive to a range of primary keys, so that they read only the part of the table
-// in which DueRows (due_rows.hpp) has found old events.
+// in which RemovableRowFinder (due_rows.hpp) has found old events.
 
 #include "common/table.hpp"
 
@@ -30,18 +30,19 @@ struct RemovalScope {
   bool rest{true};  ///< Whether a purge also deletes from the archive and from the history of attempts.
 };
 
-/// A query whose WHERE clause ends in the placeholder {unowed}, where search_within() puts the conditions for the
-/// range. Its parameters are the time `before`, if one is given, and then a limit.
-struct KeySearch {
+/// A query whose WHERE clause ends in the placeholder {unowed}, where bind_key_range_query() puts the conditions for
+/// the range. Its parameters are the time `before`, if one is given, and then a limit.
+struct KeyRangeQuery {
   Statements& statements;
   std::string_view text;
-  std::string unowed{};  ///< The condition that no subscription still needs the event, or empty. See unless_owed().
+  std::string not_needed_condition{};  ///< The condition that no subscription still needs the event, or empty. See
+                                       ///< get_unless_still_needed().
   std::vector<std::string> key{"id"};  ///< The key's columns, as the query must name them.
 };
 
 /// Returns the query for the rows of `keys`, with all its parameters. `keys` must outlive the reading of its rows.
-[[nodiscard]] Statement& search_within(const Table& table, const KeySearch& search, const KeyBounds& keys,
-                                       std::optional<Timestamp> before, std::size_t limit);
+[[nodiscard]] Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search, const KeyBounds& keys,
+                                              std::optional<Timestamp> before, std::size_t limit);
 /// Returns the same for the query `finished` or `count_finished`, on a table that has an archive.
 [[nodiscard]] Statement& finished_within(Table& table, std::string_view name, const KeyBounds& keys, Timestamp before,
                                          std::size_t limit);

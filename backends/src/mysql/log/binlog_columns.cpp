@@ -11,66 +11,66 @@
 namespace waybill::mysql {
 namespace {
 
-using Definitions = std::vector<logs::Column>;
+using ColumnDefinitions = std::vector<logs::Column>;
 
 /// For each type in the log, the declared types that are logged as it. The first is assumed if the column is unknown.
-constexpr std::array<std::pair<LogType, std::string_view>, 24> kDeclaredTypes{{
-    {LogType::tiny, "tinyint"},
-    {LogType::small, "smallint"},
-    {LogType::medium, "mediumint"},
-    {LogType::integer, "int"},
-    {LogType::big, "bigint"},
-    {LogType::single_float, "float"},
-    {LogType::double_float, "double"},
-    {LogType::decimal, "decimal"},
-    {LogType::bit, "bit"},
-    {LogType::year, "year"},
-    {LogType::date, "date"},
-    {LogType::time, "time"},
-    {LogType::datetime, "datetime"},
-    {LogType::timestamp, "timestamp"},
-    {LogType::enumeration, "enum"},
-    {LogType::set, "set"},
-    {LogType::json, "json"},
-    {LogType::vector, "vector"},
-    {LogType::fixed_text, "char binary uuid inet4 inet6"},
-    {LogType::varchar, "varchar varbinary vector"},
-    {LogType::compressed_varchar, "varchar varbinary"},
-    {LogType::blob, "text tinytext mediumtext longtext blob tinyblob mediumblob longblob"},
-    {LogType::compressed_blob, "text tinytext mediumtext longtext blob tinyblob mediumblob longblob"},
-    {LogType::geometry,
+constexpr std::array<std::pair<BinlogColumnType, std::string_view>, 24> kDeclaredTypes{{
+    {BinlogColumnType::tiny, "tinyint"},
+    {BinlogColumnType::small, "smallint"},
+    {BinlogColumnType::medium, "mediumint"},
+    {BinlogColumnType::integer, "int"},
+    {BinlogColumnType::big, "bigint"},
+    {BinlogColumnType::single_float, "float"},
+    {BinlogColumnType::double_float, "double"},
+    {BinlogColumnType::decimal, "decimal"},
+    {BinlogColumnType::bit, "bit"},
+    {BinlogColumnType::year, "year"},
+    {BinlogColumnType::date, "date"},
+    {BinlogColumnType::time, "time"},
+    {BinlogColumnType::datetime, "datetime"},
+    {BinlogColumnType::timestamp, "timestamp"},
+    {BinlogColumnType::enumeration, "enum"},
+    {BinlogColumnType::set, "set"},
+    {BinlogColumnType::json, "json"},
+    {BinlogColumnType::vector, "vector"},
+    {BinlogColumnType::fixed_text, "char binary uuid inet4 inet6"},
+    {BinlogColumnType::varchar, "varchar varbinary vector"},
+    {BinlogColumnType::compressed_varchar, "varchar varbinary"},
+    {BinlogColumnType::blob, "text tinytext mediumtext longtext blob tinyblob mediumblob longblob"},
+    {BinlogColumnType::compressed_blob, "text tinytext mediumtext longtext blob tinyblob mediumblob longblob"},
+    {BinlogColumnType::geometry,
      "geometry point linestring polygon multipoint multilinestring multipolygon geometrycollection geomcollection"},
 }};
 
-std::vector<std::string_view> declared_types(const ColumnImage& image) {
+std::vector<std::string_view> declared_types(const ColumnLayout& image) {
   const auto is_it = [&](const auto& one) { return one.first == image.type; };
   return detail::split_at(' ', std::find_if(kDeclaredTypes.begin(), kDeclaredTypes.end(), is_it)->second);
 }
 
-bool agrees(const ColumnImage& image, const logs::Column& column) {
+bool type_matches_log(const ColumnLayout& image, const logs::Column& column) {
   const std::vector<std::string_view> types = declared_types(image);
   return std::count(types.begin(), types.end(), column.type.substr(0, column.type.find_first_of("( "))) != 0;
 }
 
 /// Returns whether the columns' types match the table map. MariaDB logs hidden columns after the others: the hash of a
 /// long unique key, and the times of a versioned table.
-bool describes(const Definitions& columns, const TableMap& map) {
-  const auto is_hidden = [](const ColumnImage& one) {
-    return one.type == LogType::big || one.type == LogType::timestamp;
+bool columns_match_table_map(const ColumnDefinitions& columns, const TableMap& map) {
+  const auto is_hidden = [](const ColumnLayout& one) {
+    return one.type == BinlogColumnType::big || one.type == BinlogColumnType::timestamp;
   };
   if (columns.empty() || columns.size() > map.images.size()) return false;
   const auto visible_end = map.images.begin() + static_cast<std::ptrdiff_t>(columns.size());
-  return std::equal(map.images.begin(), visible_end, columns.begin(), agrees) &&
+  return std::equal(map.images.begin(), visible_end, columns.begin(), type_matches_log) &&
          std::all_of(visible_end, map.images.end(), is_hidden);
 }
 
-std::vector<std::string> names_of_rows(const TableMap& map, const logs::TableShape& shape,
-                                       const backends::TableFacts& now,
-                                       const std::vector<std::string>& configured_names,
-                                       const std::function<bool()>& moves_later) {
-  const Definitions& before = shape.columns;
+std::vector<std::string> column_names_for_table_map(const TableMap& map, const logs::TableShape& shape,
+                                                    const backends::TableFacts& now,
+                                                    const std::vector<std::string>& configured_names,
+                                                    const std::function<bool()>& moves_later) {
+  const ColumnDefinitions& before = shape.columns;
   const std::size_t count = map.images.size();
-  const auto first_names = [&](const Definitions& columns) {
+  const auto first_names = [&](const ColumnDefinitions& columns) {
     std::vector<std::string> names(count);
     for (std::size_t at = 0; at < std::min(count, columns.size()); ++at) names[at] = columns[at].name;
     return names;
@@ -78,9 +78,9 @@ std::vector<std::string> names_of_rows(const TableMap& map, const logs::TableSha
   if (!map.names.empty()) return map.names;
   const auto stays = [](const logs::Column& a, const logs::Column& b) { return a.name.empty() || a.name == b.name; };
   const bool is_retyped = shape.may_be_altered && !before.empty() && !before.back().name.empty();
-  if (!shape.may_be_moved && before.size() == count && (is_retyped || describes(before, map)))
+  if (!shape.may_be_moved && before.size() == count && (is_retyped || columns_match_table_map(before, map)))
     return first_names(before);
-  const bool fits_now = count <= now.columns.size() || describes(now.columns, map);
+  const bool fits_now = count <= now.columns.size() || columns_match_table_map(now.columns, map);
   // If the earlier columns are still the table's first ones, no ALTER since has moved them.
   const bool has_only_grown = !before.empty() && before.size() <= std::min(count, now.columns.size()) &&
                               std::equal(before.begin(), before.end(), now.columns.begin(), stays);
@@ -98,21 +98,23 @@ std::vector<std::string> names_of_rows(const TableMap& map, const logs::TableSha
 }  // namespace
 
 bool holds_bytes(const logs::Column& column) {
-  return dialect().may_hold_bytes(column) || agrees({LogType::geometry}, column) || agrees({LogType::vector}, column);
+  return dialect().may_hold_bytes(column) || type_matches_log({BinlogColumnType::geometry}, column) ||
+         type_matches_log({BinlogColumnType::vector}, column);
 }
 
-std::vector<logs::Column> columns_of(const TableMap& map, const logs::TableShape& shape,
-                                     const backends::TableFacts& now, const std::vector<std::string>& configured_names,
-                                     const std::function<bool()>& moves_later) {
+std::vector<logs::Column> columns_for_table_map(const TableMap& map, const logs::TableShape& shape,
+                                                const backends::TableFacts& now,
+                                                const std::vector<std::string>& configured_names,
+                                                const std::function<bool()>& moves_later) {
   backends::TableFacts before;
   before.columns = shape.columns;
-  Definitions columns;
-  for (const std::string& name : names_of_rows(map, shape, now, configured_names, moves_later)) {
-    const ColumnImage& image = map.images[columns.size()];
+  ColumnDefinitions columns;
+  for (const std::string& name : column_names_for_table_map(map, shape, now, configured_names, moves_later)) {
+    const ColumnLayout& image = map.images[columns.size()];
     std::array<const logs::Column*, 2> known{before.column(name), now.column(name)};
     if (shape.may_be_altered) std::swap(known[0], known[1]);
-    const auto* const found = std::find_if(known.begin(), known.end(),
-                                           [&](const auto* one) { return one != nullptr && agrees(image, *one); });
+    const auto* const found = std::find_if(
+        known.begin(), known.end(), [&](const auto* one) { return one != nullptr && type_matches_log(image, *one); });
     columns.push_back(found != known.end()
                           ? **found
                           : logs::Column{.name = name, .type = std::string(declared_types(image)[0]), .collation = {}});

@@ -15,9 +15,9 @@ namespace waybill::mysql {
 /// the table's current definition, and `configured_names` is the URL's option `columns`. `moves_later` tells whether a
 /// statement between these rows and now may have moved columns. Throws StorageError `schema` if the columns can't be
 /// determined.
-[[nodiscard]] std::vector<logs::Column> columns_of(const TableMap& map, const logs::TableShape& shape,
-                                                   const backends::TableFacts& now,
-                                                   const std::vector<std::string>& configured_names,
-                                                   const std::function<bool()>& moves_later);
+[[nodiscard]] std::vector<logs::Column> columns_for_table_map(const TableMap& map, const logs::TableShape& shape,
+                                                              const backends::TableFacts& now,
+                                                              const std::vector<std::string>& configured_names,
+                                                              const std::function<bool()>& moves_later);
 
 }  // namespace waybill::mysql

@@ -14,7 +14,7 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::size_t kUnpackStep = std::size_t{1} << 20U;
+constexpr std::size_t kDecompressChunkBytes = std::size_t{1} << 20U;
 
 struct Zlib {
   detail::SharedLibrary library{"libz.so.1", "zlib1g"};
@@ -32,7 +32,7 @@ struct Zstd {
 };
 
 template <class Library>
-const Library& loaded() {
+const Library& loaded_library() {
   static const auto& library = *new Library;
   return library;
 }
@@ -44,9 +44,9 @@ std::string inflated(std::string_view compressed, bool may_be_bare) {
   const std::uint64_t size = input.big_endian(head & 7U);
   // zlib packs 1,032 bytes into one at best.
   if (size > std::min<std::uint64_t>(std::uint64_t{1032} * compressed.size(), UINT32_MAX))
-    logs::refuse_message("a compressed value has an impossible length");
+    logs::throw_corrupt_log_message("a compressed value has an impossible length");
   std::string plain(static_cast<std::size_t>(size), '\0');
-  const Zlib& zlib = loaded<Zlib>();
+  const Zlib& zlib = loaded_library<Zlib>();
   z_stream stream{};
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(input.rest().data()));  // zlib only reads it.
   stream.avail_in = static_cast<uInt>(input.rest().size());
@@ -56,11 +56,11 @@ std::string inflated(std::string_view compressed, bool may_be_bare) {
   const bool is_whole = zlib.inflateInit2_(&stream, window, ZLIB_VERSION, sizeof stream) == Z_OK &&
                         zlib.inflate(&stream, Z_FINISH) == Z_STREAM_END && stream.avail_out == 0;
   (void)zlib.inflateEnd(&stream);
-  if (!is_whole) logs::refuse_message("a compressed value is damaged");
+  if (!is_whole) logs::throw_corrupt_log_message("a compressed value is damaged");
   return plain;
 }
 
-bool has_bit(std::string_view bitmap, std::size_t at) {
+bool is_bit_set(std::string_view bitmap, std::size_t at) {
   return (static_cast<unsigned char>(bitmap[at / 8]) >> (at % 8) & 1U) != 0;
 }
 
@@ -86,12 +86,12 @@ bool EventHeader::may_be_skipped() const {
   return (flags & kIgnorable) != 0 || std::ranges::count(kWithoutInserts, static_cast<unsigned>(type)) != 0;
 }
 
-std::uint64_t packed_number(ByteReader& bytes) {
+std::uint64_t read_length_encoded_integer(ByteReader& bytes) {
   const std::uint8_t first = bytes.byte();
   return first < 252 ? first : bytes.little_endian(first == 252 ? 2 : first == 253 ? 3 : 8);
 }
 
-TableName read_table_name(ByteReader& body) {
+TableMapName read_table_name(ByteReader& body) {
   const auto name = [&] {
     const std::string_view text = body.bytes(body.byte());
     body.byte();
@@ -105,42 +105,46 @@ TableName read_table_name(ByteReader& body) {
 TableMap read_table_map(ByteReader body) {
   constexpr std::uint8_t kColumnNames = 4;
   TableMap map;
-  const std::string_view types = body.bytes(packed_number(body));
-  ByteReader metadata(body.bytes(packed_number(body)));
-  for (const char type : types) map.images.push_back(read_column_image(static_cast<std::uint8_t>(type), metadata));
+  const std::string_view types = body.bytes(read_length_encoded_integer(body));
+  ByteReader metadata(body.bytes(read_length_encoded_integer(body)));
+  for (const char type : types) map.images.push_back(read_column_layout(static_cast<std::uint8_t>(type), metadata));
   body.bytes((types.size() + 7) / 8);
   while (!body.empty()) {
     const std::uint8_t kind = body.byte();
-    ByteReader field(body.bytes(packed_number(body)));
-    while (kind == kColumnNames && !field.empty()) map.names.emplace_back(field.bytes(packed_number(field)));
+    ByteReader field(body.bytes(read_length_encoded_integer(body)));
+    while (kind == kColumnNames && !field.empty())
+      map.names.emplace_back(field.bytes(read_length_encoded_integer(field)));
   }
   if (map.names.size() != types.size()) map.names.clear();
   return map;
 }
 
-RowImages::RowImages(EventType type, std::string_view body, std::span<const ColumnImage> images)
-    : images_(images), rest_(body) {
-  rest_.bytes(8);  // These are the table's id and flags.
+RowImages::RowImages(EventType type, std::string_view body, std::span<const ColumnLayout> images)
+    : column_layouts_(images), unread_bytes_(body) {
+  unread_bytes_.bytes(8);  // These are the table's id and flags.
   using enum EventType;
   if (type == write_rows || type == compressed_write_rows || type == delete_rows || type == compressed_delete_rows)
-    rest_.bytes(rest_.little_endian(2) - 2);
-  if (packed_number(rest_) != images.size()) logs::refuse_message("rows have other columns than their table");
-  present_ = rest_.bytes((images.size() + 7) / 8);
-  for (std::size_t column = 0; column < images.size(); ++column) present_count_ += has(column) ? 1U : 0U;
-  if (present_count_ == 0 && !rest_.empty()) logs::refuse_message("a row has no column");
-  if (type >= compressed_write_rows_v1) rest_ = ByteReader(uncompressed_ = uncompressed_event(rest_.rest()));
+    unread_bytes_.bytes(unread_bytes_.little_endian(2) - 2);
+  if (read_length_encoded_integer(unread_bytes_) != images.size())
+    logs::throw_corrupt_log_message("rows have other columns than their table");
+  present_columns_bitmap_ = unread_bytes_.bytes((images.size() + 7) / 8);
+  for (std::size_t column = 0; column < images.size(); ++column) present_column_count_ += has(column) ? 1U : 0U;
+  if (present_column_count_ == 0 && !unread_bytes_.empty()) logs::throw_corrupt_log_message("a row has no column");
+  if (type >= compressed_write_rows_v1)
+    unread_bytes_ = ByteReader(uncompressed_ = uncompressed_event(unread_bytes_.rest()));
 }
 
-bool RowImages::has(std::size_t column) const { return has_bit(present_, column); }
+bool RowImages::has(std::size_t column) const { return is_bit_set(present_columns_bitmap_, column); }
 
 bool RowImages::next(std::vector<std::optional<std::string_view>>& values) {
-  if (rest_.empty()) return false;
-  const std::string_view nulls = rest_.bytes((present_count_ + 7) / 8);
-  values.assign(images_.size(), std::nullopt);
-  for (std::size_t column = 0, present = 0; column < images_.size(); ++column) {
-    if (!has(column) || has_bit(nulls, present++)) continue;
-    const ColumnImage& image = images_[column];
-    values[column] = rest_.bytes(image.has_length ? rest_.little_endian(image.size) : image.size);
+  if (unread_bytes_.empty()) return false;
+  const std::string_view nulls = unread_bytes_.bytes((present_column_count_ + 7) / 8);
+  values.assign(column_layouts_.size(), std::nullopt);
+  for (std::size_t column = 0, present = 0; column < column_layouts_.size(); ++column) {
+    if (!has(column) || is_bit_set(nulls, present++)) continue;
+    const ColumnLayout& image = column_layouts_[column];
+    values[column] =
+        unread_bytes_.bytes(image.has_length_prefix ? unread_bytes_.little_endian(image.size) : image.size);
   }
   return true;
 }
@@ -156,33 +160,33 @@ std::string uncompressed_column(std::string_view value) {
 TransactionPayload::TransactionPayload(std::string_view body) {
   ByteReader fields(body);
   std::uint64_t method = 0;
-  while (const std::uint64_t kind = packed_number(fields)) {
-    ByteReader value(fields.bytes(packed_number(fields)));
-    if (kind == 2) method = packed_number(value);
+  while (const std::uint64_t kind = read_length_encoded_integer(fields)) {
+    ByteReader value(fields.bytes(read_length_encoded_integer(fields)));
+    if (kind == 2) method = read_length_encoded_integer(value);
   }
-  rest_ = fields.rest();
+  unread_bytes_ = fields.rest();
   if (constexpr std::uint64_t kNone = 255; method == kNone) return;
-  if (method != 0) logs::refuse_message("a transaction is compressed with an unknown method");
-  const Zstd& zstd = loaded<Zstd>();
+  if (method != 0) logs::throw_corrupt_log_message("a transaction is compressed with an unknown method");
+  const Zstd& zstd = loaded_library<Zstd>();
   stream_ = {zstd.ZSTD_createDStream(), zstd.ZSTD_freeDStream};
   if (!stream_) throw std::bad_alloc();
 }
 
-bool TransactionPayload::fill(std::size_t size) {
+bool TransactionPayload::fill_event_to_size(std::size_t size) {
   while (event_.size() < size) {
     const std::size_t before = event_.size();
-    ZSTD_inBuffer input{rest_.data(), rest_.size(), 0};
+    ZSTD_inBuffer input{unread_bytes_.data(), unread_bytes_.size(), 0};
     if (stream_) {
-      event_.resize(std::min(size, before + kUnpackStep));
+      event_.resize(std::min(size, before + kDecompressChunkBytes));
       ZSTD_outBuffer output{event_.data(), event_.size(), before};
-      const Zstd& zstd = loaded<Zstd>();
+      const Zstd& zstd = loaded_library<Zstd>();
       if (zstd.ZSTD_isError(zstd.ZSTD_decompressStream(stream_.get(), &output, &input)) != 0)
-        logs::refuse_message("a compressed transaction is damaged");
+        logs::throw_corrupt_log_message("a compressed transaction is damaged");
       event_.resize(output.pos);
     } else {
-      input.pos = event_.append(rest_.substr(0, size - before)).size() - before;
+      input.pos = event_.append(unread_bytes_.substr(0, size - before)).size() - before;
     }
-    rest_.remove_prefix(input.pos);
+    unread_bytes_.remove_prefix(input.pos);
     if (event_.size() == before && input.pos == 0) return false;
   }
   return true;
@@ -190,8 +194,9 @@ bool TransactionPayload::fill(std::size_t size) {
 
 std::optional<std::string_view> TransactionPayload::next() {
   event_.clear();
-  if (!fill(EventHeader::kSize) && event_.empty()) return std::nullopt;
-  if (!fill(EventHeader::of(event_).size)) logs::refuse_message("a compressed transaction ends too early");
+  if (!fill_event_to_size(EventHeader::kSize) && event_.empty()) return std::nullopt;
+  if (!fill_event_to_size(EventHeader::of(event_).size))
+    logs::throw_corrupt_log_message("a compressed transaction ends too early");
   return event_;
 }
 

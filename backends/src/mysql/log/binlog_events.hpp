@@ -54,18 +54,18 @@ struct EventHeader {
 };
 
 /// Reads the protocol's number of 1, 3, 4 or 9 bytes.
-std::uint64_t packed_number(ByteReader& bytes);
+std::uint64_t read_length_encoded_integer(ByteReader& bytes);
 
-struct TableName {
+struct TableMapName {
   std::uint64_t id;
   std::string_view database;
   std::string_view table;
 };
 /// Reads the start of a table map's body.
-[[nodiscard]] TableName read_table_name(ByteReader& body);
+[[nodiscard]] TableMapName read_table_name(ByteReader& body);
 
 struct TableMap {
-  std::vector<ColumnImage> images{};
+  std::vector<ColumnLayout> images{};
   std::vector<std::string> names{};  ///< The log has them only with binlog_row_metadata=FULL.
 };
 /// Reads the rest of that body.
@@ -75,19 +75,19 @@ struct TableMap {
 class RowImages {
  public:
   /// The body must outlive this object. The images are those of the table map before it.
-  RowImages(EventType type, std::string_view body, std::span<const ColumnImage> images);
+  RowImages(EventType type, std::string_view body, std::span<const ColumnLayout> images);
 
   /// Returns false for a column that binlog_row_image has left out. Its values read as NULL.
   [[nodiscard]] bool has(std::size_t column) const;
-  /// Reads the next row's values for ValueFormat::text(). Returns false at the end.
+  /// Reads the next row's values for ColumnValueFormatter::text(). Returns false at the end.
   [[nodiscard]] bool next(std::vector<std::optional<std::string_view>>& values);
 
  private:
-  std::span<const ColumnImage> images_;
-  std::string_view present_;
-  std::size_t present_count_{0};
+  std::span<const ColumnLayout> column_layouts_;
+  std::string_view present_columns_bitmap_;
+  std::size_t present_column_count_{0};
   std::string uncompressed_;
-  ByteReader rest_;
+  ByteReader unread_bytes_;
 };
 
 /// Uncompresses the part of an event that MariaDB's log_bin_compress has compressed.
@@ -106,9 +106,9 @@ class TransactionPayload {
 
  private:
   /// Adds to the event until it has that size, and returns false if the payload ends before.
-  bool fill(std::size_t size);
+  bool fill_event_to_size(std::size_t size);
 
-  std::string_view rest_;
+  std::string_view unread_bytes_;
   /// The pointer is empty if the payload is not compressed.
   std::unique_ptr<ZSTD_DCtx_s, std::size_t (*)(ZSTD_DCtx_s*)> stream_{nullptr, nullptr};
   std::string event_;

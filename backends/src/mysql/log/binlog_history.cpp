@@ -11,20 +11,20 @@ namespace waybill::mysql {
 namespace {
 
 constexpr Duration kEventWait = std::chrono::seconds{1};
-constexpr std::uint32_t kFirstOffset = 4;
+constexpr std::uint32_t kFirstEventOffset = 4;
 
 /// Compares the lengths first, because the number at the end of a file's name may gain a digit.
-bool precedes(const std::string& file, const std::string& other) {
+bool is_earlier_binlog_file(const std::string& file, const std::string& other) {
   return std::pair(file.size(), file) < std::pair(other.size(), other);
 }
 
-std::string stem_of(const std::string& file) { return file.substr(0, file.rfind('.')); }
+std::string binlog_base_name(const std::string& file) { return file.substr(0, file.rfind('.')); }
 
 /// Reads a log on a connection of its own for its places, DDL and deletions, and ignores its inserts.
 class BinlogScanner final : BinlogParser::Handler {
  public:
-  BinlogScanner(const MysqlOptions& login, const BinlogStart& from, const FollowedTable& table, BinlogPlace end,
-                BinlogHistory::DeleteHandlers delete_handlers = {})
+  BinlogScanner(const MysqlOptions& login, const BinlogStartPosition& from, const FollowedTable& table,
+                BinlogPosition end, BinlogHistory::DeleteHandlers delete_handlers = {})
       : stream_(login, from.asked()),
         parser_(*this, table, from.place, std::move(end)),
         delete_handlers_(std::move(delete_handlers)) {}
@@ -34,27 +34,27 @@ class BinlogScanner final : BinlogParser::Handler {
     if (!parser_.has_caught_up()) (void)parser_.advance(kEventWait);
     return !parser_.has_caught_up();
   }
-  [[nodiscard]] const BinlogPlace& place() const { return parser_.place(); }
-  [[nodiscard]] bool has_seen_move() const noexcept { return has_seen_move_; }
+  [[nodiscard]] const BinlogPosition& place() const { return parser_.place(); }
+  [[nodiscard]] bool has_seen_column_reorder() const noexcept { return has_seen_column_reorder_; }
 
  private:
   std::optional<std::string_view> next_event(Duration wait) override { return stream_.next(wait); }
-  void take_table_map(const TableName& name, std::string_view body) override {
-    if (delete_handlers_.take_table_map) delete_handlers_.take_table_map(name, body, has_seen_move_);
+  void on_table_map(const TableMapName& name, std::string_view body) override {
+    if (delete_handlers_.on_table_map) delete_handlers_.on_table_map(name, body, has_seen_column_reorder_);
   }
-  void take_deletes(EventType type, std::string_view body, Timestamp time) override {
-    if (delete_handlers_.take_deletes) delete_handlers_.take_deletes(type, body, time);
+  void on_deleted_rows(EventType type, std::string_view body, Timestamp time) override {
+    if (delete_handlers_.on_deleted_rows) delete_handlers_.on_deleted_rows(type, body, time);
   }
-  void take_rows(EventType /*type*/, std::string_view /*body*/, const std::string& /*name*/,
-                 Timestamp /*time*/) override {}
-  void take_statement(const Effect& effect, const std::string& /*name*/, Timestamp /*time*/) override {
-    has_seen_move_ = has_seen_move_ || effect.may_move_columns();
+  void on_inserted_rows(EventType /*type*/, std::string_view /*body*/, const std::string& /*name*/,
+                        Timestamp /*time*/) override {}
+  void on_table_statement(const EffectOnTables& effect, const std::string& /*name*/, Timestamp /*time*/) override {
+    has_seen_column_reorder_ = has_seen_column_reorder_ || effect.may_reorder_columns();
   }
 
   BinlogStream stream_;
   BinlogParser parser_;
   const BinlogHistory::DeleteHandlers delete_handlers_;
-  bool has_seen_move_{false};
+  bool has_seen_column_reorder_{false};
 };
 
 /// Returns whether a row of SHOW BINLOG EVENTS is an insert into the table. `info` is like `table_id: 90 (shop.outbox)`
@@ -72,26 +72,27 @@ bool is_insert_into(const FollowedTable& table, std::string_view type, std::stri
 
 }  // namespace
 
-DumpEndReason dump_end_of(const ServerError& error) {
+DumpEndReason dump_end_reason_of(const ServerError& error) {
   constexpr unsigned kFatalLogError = 1236;
   const auto says = [text = std::string_view(error.what())](std::string_view words) {
     return text.find(words) != std::string_view::npos;
   };
   if (error.number() != kFatalLogError) return DumpEndReason::other;
   if (says("anonymous transaction")) return DumpEndReason::anonymous;
-  if (says("not in the master's binlog") || says("more GTIDs than")) return DumpEndReason::unknown_place;
+  if (says("not in the master's binlog") || says("more GTIDs than")) return DumpEndReason::unknown_position;
   const bool is_gone = says("purged") || says("Could not find first log") || says("position > file size") ||
                        says("Could not find GTID state");
   return is_gone ? DumpEndReason::purged : DumpEndReason::other;
 }
 
-BinlogPlace BinlogStart::asked() const {
-  BinlogPlace wanted = place;
+BinlogPosition BinlogStartPosition::asked() const {
+  BinlogPosition wanted = place;
   wanted.has_gtids = place.has_gtids && !by_file;
   return wanted;
 }
 
-FileMatch fit_by_file(const logs::LogPosition& position, const BinlogPlace& place, const BinlogServerQueries& server) {
+FileMatch match_position_by_file(const logs::LogPosition& position, const BinlogPosition& place,
+                                 const BinlogServerQueries& server) {
   // MariaDB has no server UUID, and a position of version 0.2 does not identify a MariaDB server at all.
   const bool is_unnamed = server.uuid.empty() && position.node.empty();
   const auto id_in = [](std::string_view node) { return detail::cut_word(node); };
@@ -101,31 +102,34 @@ FileMatch fit_by_file(const logs::LogPosition& position, const BinlogPlace& plac
   const std::vector<BinlogServer::File> files = server.files();
   const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == place.file; });
   if (file != files.end() && file->size >= place.offset &&
-      (place.file_begun == 0 || place.file_begun == server.begun(file->name)) &&
+      (place.file_created_unix_seconds == 0 ||
+       place.file_created_unix_seconds == server.file_creation_time(file->name)) &&
       (!place.has_gtids || server.has_executed(place.gtids)))
     return FileMatch::fits;
-  const bool is_purged = stem_of(place.file) != stem_of(files.front().name) || precedes(place.file, files.front().name);
+  const bool is_purged = binlog_base_name(place.file) != binlog_base_name(files.front().name) ||
+                         is_earlier_binlog_file(place.file, files.front().name);
   if (place.has_gtids && (is_purged || is_unnamed)) return FileMatch::needs_gtids;
   return is_purged ? FileMatch::fits : FileMatch::diverged;
 }
 
-BinlogHistory::Fit BinlogHistory::fit(const logs::LogPosition& position) {
-  Fit fit{{BinlogPlace::parse(position.at)}};
-  BinlogPlace& place = fit.start.place;
+BinlogHistory::PositionMatch BinlogHistory::fit(const logs::LogPosition& position) {
+  PositionMatch fit{{BinlogPosition::parse(position.at)}};
+  BinlogPosition& place = fit.start.place;
   place.has_gtids = place.has_gtids && server_.has_gtids();
   fit.is_same_server = position.server == server_.uuid() && position.node == server_.node();
   const FileMatch by_file =
-      fit_by_file(position, place,
-                  {server_.uuid(), server_.node(), [&] { return server_.files(); },
-                   [&](const std::string& file) { return begun(file); },
-                   [&](const GtidSet& gtids) { return server_.unexecuted_gtids(gtids).empty(); }});
-  if (by_file == FileMatch::needs_gtids) return fit_by_gtids(position, std::move(fit));
+      match_position_by_file(position, place,
+                             {server_.uuid(), server_.node(), [&] { return server_.files(); },
+                              [&](const std::string& file) { return file_creation_time(file); },
+                              [&](const GtidSet& gtids) { return server_.unexecuted_gtids(gtids).empty(); }});
+  if (by_file == FileMatch::needs_gtids) return match_position_by_gtids(position, std::move(fit));
   if (by_file == FileMatch::diverged)
     fit.mismatch_reason = "its binary log has not what was read, as after a restore or a reset";
   return fit;
 }
 
-BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position, Fit fit) {
+BinlogHistory::PositionMatch BinlogHistory::match_position_by_gtids(const logs::LogPosition& position,
+                                                                    PositionMatch fit) {
   GtidSet& gtids = fit.start.place.gtids;
   fit.start.by_file = false;
   fit.start.place.offset = 0;  // It may be of another server's file.
@@ -136,8 +140,7 @@ BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position
     if (!gtids.shares_source_with(executed))
       fit.mismatch_reason = "it is of a server that has no transaction in common with this one";
     if (!fit.mismatch_reason.empty()) return fit;
-    fit.lacks_followed_servers_transactions =
-        gtids.has_source(position.server) && !executed.has_source(position.server);
+    fit.lacks_last_primarys_gtids = gtids.has_source(position.server) && !executed.has_source(position.server);
     const std::string unexecuted_gtids = server_.unexecuted_gtids(gtids);
     fit.lacks_commits = !unexecuted_gtids.empty();
     // A writable server that lacks some transactions may use their GTIDs again, so they must not count as read.
@@ -152,46 +155,51 @@ BinlogHistory::Fit BinlogHistory::fit_by_gtids(const logs::LogPosition& position
     if (fit.mismatch_reason.empty())
       for (BinlogStream stream(login_, fit.start.asked()); !stream.next(kEventWait);) continue;
   } catch (const ServerError& error) {
-    if (dump_end_of(error) == DumpEndReason::other) throw;
-    if (dump_end_of(error) == DumpEndReason::unknown_place)
+    if (dump_end_reason_of(error) == DumpEndReason::other) throw;
+    if (dump_end_reason_of(error) == DumpEndReason::unknown_position)
       fit.mismatch_reason = "its binary log lacks the transactions that were read";
   }
   return fit;
 }
 
-std::uint32_t BinlogHistory::begun(const std::string& file) {
-  for (BinlogStream stream(login_, {file, kFirstOffset});;)
+std::uint32_t BinlogHistory::file_creation_time(const std::string& file) {
+  for (BinlogStream stream(login_, {file, kFirstEventOffset});;)
     if (const auto event = stream.next(kEventWait); event && EventHeader::of(*event).type == EventType::format)
       return EventHeader::of(*event).seconds;
 }
 
-BinlogPlace BinlogHistory::start_of(const std::string& file) {
-  return {file, kFirstOffset, begun(file), server_.has_gtids(), server_.gtids_before(file)};
+BinlogPosition BinlogHistory::start_of_file(const std::string& file) {
+  return {file, kFirstEventOffset, file_creation_time(file), server_.has_gtids(), server_.gtids_before(file)};
 }
 
-BinlogPlace BinlogHistory::with_file_start_time(BinlogPlace end) {
-  end.file_begun = begun(end.file);
+BinlogPosition BinlogHistory::with_file_start_time(BinlogPosition end) {
+  end.file_created_unix_seconds = file_creation_time(end.file);
   return end;
 }
 
-std::optional<BinlogPlace> BinlogHistory::first_file_after(const BinlogPlace& place) {
+std::optional<BinlogPosition> BinlogHistory::first_file_after(const BinlogPosition& place) {
   const std::vector<BinlogServer::File> files = server_.files();
   auto first = files.end();
   for (; first != files.begin(); --first) {
-    const std::uint32_t time = begun(first[-1].name);
-    if (time < place.file_begun || (time == place.file_begun && first[-1].name == place.file)) break;
+    const std::uint32_t time = file_creation_time(first[-1].name);
+    if (time < place.file_created_unix_seconds ||
+        (time == place.file_created_unix_seconds && first[-1].name == place.file))
+      break;
   }
-  return first == files.end() ? std::nullopt : std::optional(start_of(first->name));
+  return first == files.end() ? std::nullopt : std::optional(start_of_file(first->name));
 }
 
-BinlogStart BinlogHistory::seek(const std::string& place) {
+BinlogStartPosition BinlogHistory::seek(const std::string& place) {
   if (place == "end") return {with_file_start_time(server_.log_end())};
   const std::vector<BinlogServer::File> files = server_.files();
   if (const std::optional<Timestamp> time = parse_time(place)) {
-    const auto is_earlier = [&](const auto& file) { return Timestamp{std::chrono::seconds{begun(file.name)}} < *time; };
+    const auto is_earlier = [&](const auto& file) {
+      return Timestamp{std::chrono::seconds{file_creation_time(file.name)}} < *time;
+    };
     const auto later = std::partition_point(files.begin(), files.end(), is_earlier);
-    if (later != files.begin()) return {start_of(later[-1].name)};
-    throw ConfigError("the binary log begins at " + format_time(Timestamp{std::chrono::seconds{begun(files[0].name)}}) +
+    if (later != files.begin()) return {start_of_file(later[-1].name)};
+    throw ConfigError("the binary log begins at " +
+                      format_time(Timestamp{std::chrono::seconds{file_creation_time(files[0].name)}}) +
                       "; `--seek table` reads the rows that are in the table");
   }
   const std::string name = place.substr(0, place.rfind(':'));
@@ -200,7 +208,7 @@ BinlogStart BinlogHistory::seek(const std::string& place) {
     const auto file = std::find_if(files.begin(), files.end(), [&](const auto& one) { return one.name == name; });
     if (file == files.end() || *offset > file->size) throw ConfigError("the server has no binary log at " + place);
     // Only reading the file tells its GTIDs up to there, and where the transaction at that offset begins.
-    BinlogStart found{start_of(name)};
+    BinlogStartPosition found{start_of_file(name)};
     BinlogScanner scanner(login_, found, {}, server_.log_end());
     for (bool has_more = true; has_more && found.place.offset < *offset;) {
       has_more = scanner.advance();
@@ -214,22 +222,22 @@ BinlogStart BinlogHistory::seek(const std::string& place) {
       gtids.text().find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz_-:,") != std::string::npos)
     throw ConfigError("'" + place + "' is no place in this log; give " + (server_.has_gtids() ? "GTIDs, " : "") +
                       "FILE:OFFSET, a time, end or table");
-  const BinlogStart start{{.has_gtids = true, .gtids = gtids}, false};
+  const BinlogStartPosition start{{.has_gtids = true, .gtids = gtids}, false};
   for (BinlogStream stream(login_, start.asked()); !stream.next(kEventWait);) continue;
   return start;
 }
 
-BinlogPlace BinlogHistory::skip_anonymous_transactions(const BinlogPlace& from, const FollowedTable& table) {
-  const BinlogPlace end = server_.log_end();
+BinlogPosition BinlogHistory::skip_anonymous_transactions(const BinlogPosition& from, const FollowedTable& table) {
+  const BinlogPosition end = server_.log_end();
   std::set<std::string> ids;
   for (const BinlogServer::File& file : server_.files()) {
-    if (precedes(file.name, from.file)) continue;
+    if (is_earlier_binlog_file(file.name, from.file)) continue;
     for (std::string offset = file.name == from.file ? std::to_string(from.offset) : "4"; !offset.empty();) {
       const BinlogServer::Rows events = server_.events(file.name, std::exchange(offset, {}));
       for (const std::vector<std::string>& event : events) {
         if (event.at(2).starts_with("Gtid"))
-          return {file.name, detail::parse_number<std::uint32_t>(event[1]).value_or(0), begun(file.name), true,
-                  from.gtids};
+          return {file.name, detail::parse_number<std::uint32_t>(event[1]).value_or(0), file_creation_time(file.name),
+                  true, from.gtids};
         if (is_insert_into(table, event[2], event.at(5), ids))
           throw StorageError(ErrorCode::schema,
                              "the log has events without GTIDs, which the server does not send now; SET GLOBAL "
@@ -241,17 +249,17 @@ BinlogPlace BinlogHistory::skip_anonymous_transactions(const BinlogPlace& from, 
   return with_file_start_time(end);
 }
 
-BinlogPlace BinlogHistory::read_deletes(const BinlogStart& from, const FollowedTable& table,
-                                        DeleteHandlers delete_handlers) {
+BinlogPosition BinlogHistory::read_deletes(const BinlogStartPosition& from, const FollowedTable& table,
+                                           DeleteHandlers delete_handlers) {
   BinlogScanner scanner(login_, from, table, server_.log_end(), std::move(delete_handlers));
   while (scanner.advance()) continue;
   return scanner.place();
 }
 
-bool BinlogHistory::moves_columns(const BinlogStart& from, const FollowedTable& table) {
+bool BinlogHistory::has_later_column_reorder(const BinlogStartPosition& from, const FollowedTable& table) {
   BinlogScanner scanner(login_, from, table, server_.log_end());
-  while (scanner.advance() && !scanner.has_seen_move()) continue;
-  return scanner.has_seen_move();
+  while (scanner.advance() && !scanner.has_seen_column_reorder()) continue;
+  return scanner.has_seen_column_reorder();
 }
 
 }  // namespace waybill::mysql

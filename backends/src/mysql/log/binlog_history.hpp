@@ -13,16 +13,16 @@
 namespace waybill::mysql {
 
 /// Why the server has ended a binlog dump. It uses error 1236 for all these reasons, so only its text tells them apart.
-enum class DumpEndReason { other, purged, unknown_place, anonymous };
-[[nodiscard]] DumpEndReason dump_end_of(const ServerError& error);
+enum class DumpEndReason { other, purged, unknown_position, anonymous };
+[[nodiscard]] DumpEndReason dump_end_reason_of(const ServerError& error);
 
 /// The place from which to request the log. The file and the offset are valid only on the server that wrote them.
-struct BinlogStart {
-  BinlogPlace place{};
+struct BinlogStartPosition {
+  BinlogPosition place{};
   bool by_file{true};
 
   /// Returns the place for BinlogStream, which requests the log by GTIDs only if `has_gtids` is set.
-  [[nodiscard]] BinlogPlace asked() const;
+  [[nodiscard]] BinlogPosition asked() const;
 };
 
 /// What the comparison of a position with a server's files needs to know. Each function asks the server.
@@ -30,7 +30,8 @@ struct BinlogServerQueries {
   std::string uuid;
   std::string node;
   std::function<std::vector<BinlogServer::File>()> files;
-  std::function<std::uint32_t(const std::string& file)> begun;  ///< As BinlogPlace::file_begun.
+  std::function<std::uint32_t(const std::string& file)>
+      file_creation_time;  ///< As BinlogPosition::file_created_unix_seconds.
   std::function<bool(const GtidSet&)> has_executed;
 };
 
@@ -42,53 +43,52 @@ enum class FileMatch {
 };
 
 /// `place` is that of the position, without GTIDs if the server has none.
-[[nodiscard]] FileMatch fit_by_file(const logs::LogPosition& position, const BinlogPlace& place,
-                                    const BinlogServerQueries& server);
+[[nodiscard]] FileMatch match_position_by_file(const logs::LogPosition& position, const BinlogPosition& place,
+                                               const BinlogServerQueries& server);
 
 /// Answers questions about a server's log by reading parts of it, on short connections of its own. Thread-confined.
 /// Throws StorageError.
 class BinlogHistory {
  public:
   /// Whether a position belongs to this server's log, and where to continue if it does.
-  struct Fit {
-    BinlogStart start{};
+  struct PositionMatch {
+    BinlogStartPosition start{};
     std::string mismatch_reason{};  ///< Says why the position is not of this log, or is empty.
     bool is_same_server{false};     ///< The position is from this very server, whatever has happened to its log.
     bool lacks_commits{false};      ///< The position has transactions that the server lacks.
-    bool lacks_followed_servers_transactions{
-        false};  ///< The server has no transaction of the server that was followed last.
+    bool lacks_last_primarys_gtids{false};  ///< The server has no transaction of the server that was followed last.
   };
 
   BinlogHistory(const MysqlOptions& login, BinlogServer& server) : login_(login), server_(server) {}
 
-  [[nodiscard]] Fit fit(const logs::LogPosition& position);
-  [[nodiscard]] BinlogPlace log_start() { return start_of(server_.files().front().name); }
+  [[nodiscard]] PositionMatch fit(const logs::LogPosition& position);
+  [[nodiscard]] BinlogPosition log_start() { return start_of_file(server_.files().front().name); }
   /// Returns the end of the log with the time at which its file was begun.
-  [[nodiscard]] BinlogPlace with_file_start_time(BinlogPlace end);
+  [[nodiscard]] BinlogPosition with_file_start_time(BinlogPosition end);
   /// Returns the start of the files that were begun after the one of that place, if there are any.
-  [[nodiscard]] std::optional<BinlogPlace> first_file_after(const BinlogPlace& place);
+  [[nodiscard]] std::optional<BinlogPosition> first_file_after(const BinlogPosition& place);
   /// Takes a place as seek_log() does. For a time it returns a place before it. Throws ConfigError too.
-  [[nodiscard]] BinlogStart seek(const std::string& place);
+  [[nodiscard]] BinlogStartPosition seek(const std::string& place);
   /// Returns the place after the transactions without GTIDs that follow `from`, which a server with gtid_mode=ON
   /// refuses to send. Throws with advice if they insert into the table, since skipping them would lose events.
-  [[nodiscard]] BinlogPlace skip_anonymous_transactions(const BinlogPlace& from, const FollowedTable& table);
+  [[nodiscard]] BinlogPosition skip_anonymous_transactions(const BinlogPosition& from, const FollowedTable& table);
   /// Returns whether a statement behind `from` may change the order of the table's columns.
-  [[nodiscard]] bool moves_columns(const BinlogStart& from, const FollowedTable& table);
+  [[nodiscard]] bool has_later_column_reorder(const BinlogStartPosition& from, const FollowedTable& table);
 
   /// The callbacks of read_deletes(), which correspond to those of BinlogParser::Handler. `has_moved` says that a
   /// statement since `from` may have changed the order of columns.
   struct DeleteHandlers {
-    std::function<void(const TableName& name, std::string_view body, bool has_moved)> take_table_map;
-    std::function<void(EventType type, std::string_view body, Timestamp time)> take_deletes;
+    std::function<void(const TableMapName& name, std::string_view body, bool has_moved)> on_table_map;
+    std::function<void(EventType type, std::string_view body, Timestamp time)> on_deleted_rows;
   };
   /// Reads the log from `from` to its end, and returns the place that it has reached.
-  [[nodiscard]] BinlogPlace read_deletes(const BinlogStart& from, const FollowedTable& table,
-                                         DeleteHandlers delete_handlers);
+  [[nodiscard]] BinlogPosition read_deletes(const BinlogStartPosition& from, const FollowedTable& table,
+                                            DeleteHandlers delete_handlers);
 
  private:
-  [[nodiscard]] Fit fit_by_gtids(const logs::LogPosition& position, Fit fit);
-  [[nodiscard]] std::uint32_t begun(const std::string& file);
-  [[nodiscard]] BinlogPlace start_of(const std::string& file);
+  [[nodiscard]] PositionMatch match_position_by_gtids(const logs::LogPosition& position, PositionMatch fit);
+  [[nodiscard]] std::uint32_t file_creation_time(const std::string& file);
+  [[nodiscard]] BinlogPosition start_of_file(const std::string& file);
 
   const MysqlOptions& login_;
   BinlogServer& server_;

@@ -30,124 +30,129 @@ std::uint64_t savepoint_hash(std::string_view name) { return detail::fnv1a(detai
 
 }  // namespace
 
-BinlogParser::BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end)
-    : handler_(handler), table_(std::move(table)), place_(std::move(start)), target_end_(std::move(end)) {
+BinlogParser::BinlogParser(Handler& handler, FollowedTable table, BinlogPosition start, BinlogPosition end)
+    : handler_(handler), table_(std::move(table)), committed_position_(std::move(start)), target_end_(std::move(end)) {
   // If the start already has all GTIDs of the end, the server would show that only with its first heartbeat.
-  has_reached_end_ = place_.has_gtids && place_.gtids.text() == target_end_.gtids.text();
+  has_reached_end_ = committed_position_.has_gtids && committed_position_.gtids.text() == target_end_.gtids.text();
 }
 
-void BinlogParser::set_target_end(BinlogPlace end) {
+void BinlogParser::set_target_end(BinlogPosition end) {
   target_end_ = std::move(end);
   has_reached_end_ = is_at_end();
 }
 
 bool BinlogParser::is_at_end() const {
-  return std::tuple(place_.file.size(), std::string_view(place_.file), offset_) >=
+  return std::tuple(committed_position_.file.size(), std::string_view(committed_position_.file),
+                    last_event_end_offset_) >=
          std::tuple(target_end_.file.size(), std::string_view(target_end_.file), target_end_.offset);
 }
 
-std::pair<std::string_view, std::uint32_t> BinlogParser::received() const {
+std::pair<std::string_view, std::uint32_t> BinlogParser::received_file_and_offset() const {
   if (has_reached_end_ && !is_at_end()) return {target_end_.file, target_end_.offset};
-  return {place_.file, offset_};
+  return {committed_position_.file, last_event_end_offset_};
 }
 
 bool BinlogParser::advance(Duration wait) {
   if (is_emitting_held_events_) {
     emit_next_held_event();
-  } else if (payload_) {
-    const std::optional<std::string_view> event = payload_->next();
-    event ? take(*event) : payload_.reset();
+  } else if (compressed_transaction_) {
+    const std::optional<std::string_view> event = compressed_transaction_->next();
+    event ? handle_event(*event) : compressed_transaction_.reset();
   } else if (const std::optional<std::string_view> event = handler_.next_event(wait)) {
-    take_from_server(*event);
+    handle_event_from_server(*event);
   } else {
     return false;
   }
   return true;
 }
 
-void BinlogParser::take_from_server(std::string_view event) {
+void BinlogParser::handle_event_from_server(std::string_view event) {
   const EventHeader header = EventHeader::of(event);
   if (event.size() < EventHeader::kSize + (has_checksums_ ? kChecksumBytes : 0))
-    logs::refuse_message("an event is cut");
+    logs::throw_corrupt_log_message("an event is cut");
   if (header.type == EventType::format) {
     has_checksums_ = event[event.size() - kChecksumBytes - 1] == 1;
-    place_.file_begun = header.seconds;
+    committed_position_.file_created_unix_seconds = header.seconds;
   } else if (has_checksums_) {
     event.remove_suffix(kChecksumBytes);
   }
   ByteReader body(event.substr(EventHeader::kSize));
   if (header.type == EventType::rotate) {
     open_transaction_.reset();  // A crash may have left the file with half a transaction.
-    offset_ = static_cast<std::uint32_t>(body.little_endian(8));
+    last_event_end_offset_ = static_cast<std::uint32_t>(body.little_endian(8));
     // Asked by GTIDs, the server begins at the start of a file, and passes over what has been read.
-    if (place_.offset != 0) place_.offset = offset_;
-    if (place_.file != body.rest()) place_.file_begun = 0;
-    place_.file = body.rest();
+    if (committed_position_.offset != 0) committed_position_.offset = last_event_end_offset_;
+    if (committed_position_.file != body.rest()) committed_position_.file_created_unix_seconds = 0;
+    committed_position_.file = body.rest();
     has_offset_overflowed_ = false;
   } else if (header.end != 0 && header.type != EventType::format) {
-    has_offset_overflowed_ = has_offset_overflowed_ || (open_transaction_ && header.end < offset_);
-    offset_ = header.end;
+    has_offset_overflowed_ = has_offset_overflowed_ || (open_transaction_ && header.end < last_event_end_offset_);
+    last_event_end_offset_ = header.end;
   }
   has_reached_end_ = has_reached_end_ || is_at_end();
-  header.type == EventType::transaction_payload ? void(payload_.emplace(body.rest())) : take(event);
+  header.type == EventType::transaction_payload ? void(compressed_transaction_.emplace(body.rest()))
+                                                : handle_event(event);
 }
 
-void BinlogParser::take(std::string_view event) {
+void BinlogParser::handle_event(std::string_view event) {
   using enum EventType;
   const EventHeader header = EventHeader::of(event);
   const EventType type = header.type;
   ByteReader body(event.substr(EventHeader::kSize));
   if (type == gtid || type == anonymous_gtid || type == tagged_gtid || type == mariadb_gtid) return begin(header, body);
   if (type == incident) {
-    handler_.take_statement({StatementEffect::inserts}, "an incident in " + place_.file, {});
-    if (!open_transaction_) place_.offset = offset_;
+    handler_.on_table_statement({StatementEffect::inserts}, "an incident in " + committed_position_.file, {});
+    if (!open_transaction_) committed_position_.offset = last_event_end_offset_;
     if (open_transaction_) end_transaction();
   } else if (!open_transaction_ && (type == table_map || is_insert(type))) {
-    logs::refuse_message("rows stand outside of a transaction");
+    logs::throw_corrupt_log_message("rows stand outside of a transaction");
   } else if (type == query || type == compressed_query || type == load_query) {
-    take_query(type, body);
+    handle_query_event(type, body);
   } else if (type == table_map) {
     handle_table_map_event(event, read_table_name(body));
   } else if (is_insert(type)) {
-    take_insert(event, body.little_endian(6));
+    handle_insert_event(event, body.little_endian(6));
   } else if (is_delete(type) && table_.wants_deletes && open_transaction_) {
     const auto table = mapped_tables_.find(body.little_endian(6));
-    if (table != mapped_tables_.end() && table->second.is_followed) hold(event);
+    if (table != mapped_tables_.end() && table->second.is_followed) buffer_until_commit(event);
   } else if (type == xid || type == xa_prepare) {
     if (!open_transaction_) return;
     const bool is_prepared = type == xa_prepare && body.byte() == 0;  // Otherwise it is XA COMMIT … ONE PHASE.
     if (is_prepared && open_transaction_->rows.size() > 0)
-      prepared_xa_transactions_.push_back({open_transaction_->xid, std::exchange(open_transaction_->rows, {}), place_});
+      prepared_xa_transactions_.push_back(
+          {open_transaction_->xid, std::exchange(open_transaction_->rows, {}), committed_position_});
     end_transaction();
   } else if (!header.may_be_skipped()) {
-    logs::refuse_message("an event in " + place_.file + " is of the unknown type " +
-                         std::to_string(static_cast<unsigned>(type)) + ", and may hold rows; upgrade Waybill");
+    logs::throw_corrupt_log_message("an event in " + committed_position_.file + " is of the unknown type " +
+                                    std::to_string(static_cast<unsigned>(type)) +
+                                    ", and may hold rows; upgrade Waybill");
   }
 }
 
-void BinlogParser::handle_table_map_event(std::string_view event, const TableName& name) {
+void BinlogParser::handle_table_map_event(std::string_view event, const TableMapName& name) {
   MappedTable& mapped = mapped_tables_[name.id] = {table_.is(name.database, name.table)};
-  if (mapped.is_followed) return hold(event);
+  if (mapped.is_followed) return buffer_until_commit(event);
   if (table_.renamed.empty()) return;
-  const auto found = table_.renamed.find(table_.whole_name(name.database, name.table));
-  if (found != table_.renamed.end()) mapped.vacant = found->second;
+  const auto found = table_.renamed.find(table_.qualified_table_name(name.database, name.table));
+  if (found != table_.renamed.end()) mapped.former_name_in_pattern = found->second;
 }
 
-void BinlogParser::take_insert(std::string_view event, std::uint64_t table_id) {
+void BinlogParser::handle_insert_event(std::string_view event, std::uint64_t table_id) {
   const auto table = mapped_tables_.find(table_id);
-  if (table == mapped_tables_.end()) logs::refuse_message("rows of " + transaction_name() + " have no table map");
-  if (table->second.is_followed) hold(event);
-  if (!table->second.vacant.empty()) table_.strayed.insert(table->second.vacant);
+  if (table == mapped_tables_.end())
+    logs::throw_corrupt_log_message("rows of " + transaction_name() + " have no table map");
+  if (table->second.is_followed) buffer_until_commit(event);
+  if (!table->second.former_name_in_pattern.empty()) table_.stray_shards.insert(table->second.former_name_in_pattern);
 }
 
 void BinlogParser::begin(const EventHeader& header, ByteReader body) {
   if (open_transaction_ && open_transaction_->rows.size() > 0)
-    logs::refuse_message(transaction_name() + " has rows, and no end");
+    logs::throw_corrupt_log_message(transaction_name() + " has rows, and no end");
   Transaction& next = open_transaction_.emplace(Transaction{});
   mapped_tables_.clear();
   next.time = Timestamp{std::chrono::seconds{header.seconds}};
   if (header.type == EventType::tagged_gtid) {
-    next.gtid = Gtid::of_tagged(body);
+    next.gtid = Gtid::read_tagged_event(body);
   } else if (header.type == EventType::mariadb_gtid) {
     constexpr unsigned kStandalone = 1;
     constexpr unsigned kPreparedXa = 64;
@@ -157,7 +162,7 @@ void BinlogParser::begin(const EventHeader& header, ByteReader body) {
     next.has_begin = (flags & kStandalone) == 0;
     next.is_xa = (flags & kPreparedXa) != 0;
   } else {
-    next.gtid = Gtid::of_mysql(body);
+    next.gtid = Gtid::read_mysql_event(body);
     // Behind 17 bytes for parallel replicas comes the time of the commit, in 55 bits.
     if (body.rest().size() < 24) return;
     body.bytes(17);
@@ -165,20 +170,20 @@ void BinlogParser::begin(const EventHeader& header, ByteReader body) {
   }
 }
 
-void BinlogParser::take_query(EventType type, ByteReader body) {
+void BinlogParser::handle_query_event(EventType type, ByteReader body) {
   body.bytes(8);
   const std::uint8_t database_size = body.byte();
   body.bytes(2);
   const std::uint64_t status_size = body.little_endian(2);
   body.bytes(type == EventType::load_query ? 13 : 0);
-  const Quoting quoting = Quoting::of_status(body.bytes(status_size));
+  const SessionQuoting quoting = SessionQuoting::from_status_variables(body.bytes(status_size));
   const std::string_view database = body.bytes(database_size);
   body.byte();
   const std::string unpacked = type == EventType::compressed_query ? uncompressed_event(body.rest()) : "";
   const std::string sql = with_default_quoting(type == EventType::compressed_query ? unpacked : body.rest(), quoting);
   if (!open_transaction_) {
     if (effect_on(table_, database, sql).kind == StatementEffect::none) return;
-    logs::refuse_message("a statement on the table stands outside of a transaction");
+    logs::throw_corrupt_log_message("a statement on the table stands outside of a transaction");
   }
   backends::TextCursor words(sql);
   Transaction& open = *open_transaction_;
@@ -194,20 +199,20 @@ void BinlogParser::take_query(EventType type, ByteReader body) {
     const auto found = std::find_if(open.savepoints.rbegin(), open.savepoints.rend(), is_it);
     if (found != open.savepoints.rend()) open.rows.truncate_to(found->second);
   } else if (words.skip("XA ")) {
-    take_xa(words.rest());
+    handle_xa_statement(words.rest());
   } else {
-    const Effect effect = effect_on(table_, database, sql);
-    if (effect.kind != StatementEffect::none) handler_.take_statement(effect, transaction_name(), open.time);
+    const EffectOnTables effect = effect_on(table_, database, sql);
+    if (effect.kind != StatementEffect::none) handler_.on_table_statement(effect, transaction_name(), open.time);
     if (effect.is_opaque_write)
-      handler_.take_opaque_write(actions_in(database, sql), transaction_name());
+      handler_.on_opaque_write(writes_and_calls_in(database, sql), transaction_name());
     else
-      handler_.take_other_statement();
-    for (const FollowedTable::Change& one : table_.follow_renames(database, sql)) handler_.take_name_change(one);
+      handler_.on_other_statement();
+    for (const FollowedTable::Change& one : table_.follow_renames(database, sql)) handler_.on_table_name_change(one);
     if (!open.has_begin) end_transaction();
   }
 }
 
-void BinlogParser::take_xa(std::string_view sql) {
+void BinlogParser::handle_xa_statement(std::string_view sql) {
   const std::string_view verb = detail::cut_word(sql);
   if (verb == "START") open_transaction_->has_begin = open_transaction_->is_xa = true;
   if (verb == "END") open_transaction_->xid = sql;
@@ -219,10 +224,10 @@ void BinlogParser::take_xa(std::string_view sql) {
   end_transaction();
 }
 
-void BinlogParser::hold(std::string_view event) {
+void BinlogParser::buffer_until_commit(std::string_view event) {
   open_transaction_->rows.add(event);
-  is_emitting_held_events_ = open_transaction_->rows.size() >= HeldEvents::kMostInMemory && !open_transaction_->is_xa &&
-                             open_transaction_->savepoints.empty();
+  is_emitting_held_events_ = open_transaction_->rows.size() >= TransactionEventBuffer::kMaxBytesInMemory &&
+                             !open_transaction_->is_xa && open_transaction_->savepoints.empty();
 }
 
 void BinlogParser::end_transaction() {
@@ -234,18 +239,18 @@ void BinlogParser::emit_next_held_event() {
   if (const std::optional<std::string_view> event = open_transaction_->rows.next()) {
     const EventType type = EventHeader::of(*event).type;
     ByteReader body(event->substr(EventHeader::kSize));
-    if (is_delete(type)) return handler_.take_deletes(type, body.rest(), open_transaction_->time);
+    if (is_delete(type)) return handler_.on_deleted_rows(type, body.rest(), open_transaction_->time);
     if (type != EventType::table_map)
-      return handler_.take_rows(type, body.rest(), transaction_name(), open_transaction_->time);
-    const TableName name = read_table_name(body);
-    return handler_.take_table_map(name, body.rest());
+      return handler_.on_inserted_rows(type, body.rest(), transaction_name(), open_transaction_->time);
+    const TableMapName name = read_table_name(body);
+    return handler_.on_table_map(name, body.rest());
   }
   is_emitting_held_events_ = false;
   if (!open_transaction_->has_ended) return;
-  last_commit_ = open_transaction_->time;
-  place_.has_gtids = open_transaction_->gtid.number != 0;
-  if (place_.has_gtids) place_.gtids.add(open_transaction_->gtid);
-  if (!has_offset_overflowed_) place_.offset = offset_;
+  last_commit_time_ = open_transaction_->time;
+  committed_position_.has_gtids = open_transaction_->gtid.number != 0;
+  if (committed_position_.has_gtids) committed_position_.gtids.add(open_transaction_->gtid);
+  if (!has_offset_overflowed_) committed_position_.offset = last_event_end_offset_;
   if (ending_xa_transaction_ != prepared_xa_transactions_.end())
     prepared_xa_transactions_.erase(std::exchange(ending_xa_transaction_, prepared_xa_transactions_.end()));
   open_transaction_.reset();
@@ -254,7 +259,7 @@ void BinlogParser::emit_next_held_event() {
 std::string BinlogParser::transaction_name() const {
   if (open_transaction_->gtid.number != 0)
     return open_transaction_->gtid.source + ":" + std::to_string(open_transaction_->gtid.number);
-  return place_.file + ":" + std::to_string(place_.offset) + "@" +
+  return committed_position_.file + ":" + std::to_string(committed_position_.offset) + "@" +
          std::to_string(open_transaction_->time.time_since_epoch().count());
 }
 

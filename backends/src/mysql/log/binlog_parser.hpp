@@ -30,37 +30,38 @@ class BinlogParser {
     /// Returns the server's next event, which is valid until the next call, or nullopt after `wait`.
     virtual std::optional<std::string_view> next_event(Duration wait) = 0;
     /// Takes the body for read_table_map(). A table map comes before each statement's rows.
-    virtual void take_table_map(const TableName& name, std::string_view body) = 0;
-    virtual void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) = 0;
-    virtual void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) = 0;
+    virtual void on_table_map(const TableMapName& name, std::string_view body) = 0;
+    virtual void on_inserted_rows(EventType type, std::string_view body, const std::string& transaction,
+                                  Timestamp time) = 0;
+    virtual void on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) = 0;
     /// Takes a write to another table that is logged as a statement, and so does not show what its triggers inserted.
-    virtual void take_opaque_write(const std::set<Action>& /*actions*/, const std::string& /*transaction*/) {}
+    virtual void on_opaque_write(const std::set<WriteOrCall>& /*actions*/, const std::string& /*transaction*/) {}
     /// Is called for the other statements, any of which may have changed a trigger, a routine, a view or a privilege.
-    virtual void take_other_statement() {}
-    virtual void take_name_change(const FollowedTable::Change& /*change*/) {}
+    virtual void on_other_statement() {}
+    virtual void on_table_name_change(const FollowedTable::Change& /*change*/) {}
     /// It is called only if FollowedTable::wants_deletes.
-    virtual void take_deletes(EventType /*type*/, std::string_view /*body*/, Timestamp /*time*/) {}
+    virtual void on_deleted_rows(EventType /*type*/, std::string_view /*body*/, Timestamp /*time*/) {}
   };
 
   /// The server was asked for the events from `start` on. `end` is where its log ended then.
-  BinlogParser(Handler& handler, FollowedTable table, BinlogPlace start, BinlogPlace end);
+  BinlogParser(Handler& handler, FollowedTable table, BinlogPosition start, BinlogPosition end);
 
   /// Sets the place at which has_caught_up() becomes true.
-  void set_target_end(BinlogPlace end);
+  void set_target_end(BinlogPosition end);
   /// Handles one event. Returns false if none has come within `wait`.
   bool advance(Duration wait);
   [[nodiscard]] const FollowedTable& table() const noexcept { return table_; }
   [[nodiscard]] bool is_in_transaction() const noexcept { return open_transaction_.has_value(); }
   [[nodiscard]] bool has_caught_up() const noexcept { return has_reached_end_ && !open_transaction_; }
   /// Returns the place from which a new stream misses no row. It stays before a prepared XA transaction with rows.
-  [[nodiscard]] const BinlogPlace& place() const {
-    return prepared_xa_transactions_.empty() ? place_ : prepared_xa_transactions_.front().before;
+  [[nodiscard]] const BinlogPosition& place() const {
+    return prepared_xa_transactions_.empty() ? committed_position_ : prepared_xa_transactions_.front().before;
   }
   /// Returns the file and the offset up to which the server's events have come or were not needed.
-  [[nodiscard]] std::pair<std::string_view, std::uint32_t> received() const;
+  [[nodiscard]] std::pair<std::string_view, std::uint32_t> received_file_and_offset() const;
   /// Returns the time of the last transaction that has begun to come, whichever tables it changes.
   [[nodiscard]] Timestamp last_commit() const noexcept {
-    return open_transaction_ ? open_transaction_->time : last_commit_;
+    return open_transaction_ ? open_transaction_->time : last_commit_time_;
   }
 
  private:
@@ -71,45 +72,46 @@ class BinlogParser {
     bool is_xa{false};
     bool has_ended{false};
     std::string xid{};
-    HeldEvents rows{};
+    TransactionEventBuffer rows{};
     std::vector<std::pair<std::uint64_t, std::uint64_t>> savepoints{};  ///< The hash of a name, and rows.size() then.
   };
   struct MappedTable {
     bool is_followed{false};
-    std::string vacant{};  ///< For a shard that was renamed out of the pattern, the name that it had in the pattern.
+    std::string former_name_in_pattern{};  ///< For a shard that was renamed out of the pattern, the name that it had in
+                                           ///< the pattern.
   };
   struct PreparedXaTransaction {
     std::string xid;
-    HeldEvents rows;
-    BinlogPlace before;
+    TransactionEventBuffer rows;
+    BinlogPosition before;
   };
 
   [[nodiscard]] bool is_at_end() const;
-  void take_from_server(std::string_view event);
-  void take(std::string_view event);
+  void handle_event_from_server(std::string_view event);
+  void handle_event(std::string_view event);
   void begin(const EventHeader& header, ByteReader body);
-  void take_query(EventType type, ByteReader body);
-  void handle_table_map_event(std::string_view event, const TableName& name);
-  void take_insert(std::string_view event, std::uint64_t table_id);
-  void take_xa(std::string_view sql);
-  void hold(std::string_view event);
+  void handle_query_event(EventType type, ByteReader body);
+  void handle_table_map_event(std::string_view event, const TableMapName& name);
+  void handle_insert_event(std::string_view event, std::uint64_t table_id);
+  void handle_xa_statement(std::string_view sql);
+  void buffer_until_commit(std::string_view event);
   void end_transaction();
   void emit_next_held_event();
   [[nodiscard]] std::string transaction_name() const;
 
   Handler& handler_;
   FollowedTable table_;
-  BinlogPlace place_;  ///< The place is behind the last transaction that has ended.
-  BinlogPlace target_end_;
-  std::uint32_t offset_{0};  ///< The end of the last event in place_.file.
-  Timestamp last_commit_{};
+  BinlogPosition committed_position_;  ///< The place is behind the last transaction that has ended.
+  BinlogPosition target_end_;
+  std::uint32_t last_event_end_offset_{0};  ///< The end of the last event in committed_position_.file.
+  Timestamp last_commit_time_{};
   bool has_offset_overflowed_{false};  ///< The file has grown past the 4 GiB that an offset can name.
   bool has_checksums_{false};
   bool has_reached_end_{false};
   bool is_emitting_held_events_{false};  ///< advance() is passing the held events of open_transaction_ to the handler.
   std::map<std::uint64_t, MappedTable>
       mapped_tables_;  ///< By the ids of the tables that the open transaction has mapped.
-  std::optional<TransactionPayload> payload_;
+  std::optional<TransactionPayload> compressed_transaction_;
   std::optional<Transaction> open_transaction_;
   std::list<PreparedXaTransaction>
       prepared_xa_transactions_;  ///< The oldest is first. Only those with rows of the table are here.

@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t kUuidLength = 36;
 
 /// Reads a number of MySQL's serialization library, whose first byte ends in a one for each further byte.
-std::uint64_t serialized_number(logs::ByteReader& bytes) {
+std::uint64_t read_serialized_varint(logs::ByteReader& bytes) {
   const std::uint8_t first = bytes.byte();
   const auto more = static_cast<unsigned>(std::countr_one(first));
   const std::uint64_t rest = bytes.little_endian(more);
@@ -27,24 +27,24 @@ std::uint64_t decimal_or_zero(std::string_view text) { return detail::parse_numb
 
 }  // namespace
 
-Gtid Gtid::of_mysql(logs::ByteReader& body) {
+Gtid Gtid::read_mysql_event(logs::ByteReader& body) {
   body.byte();
   return {backends::uuid_text(body.bytes(16)), body.little_endian(8)};
 }
 
 // After a version, a size and the last field that can't be ignored, each field follows its number: flags, the UUID byte
 // by byte, the transaction's number with a sign in its lowest bit, and the tag.
-Gtid Gtid::of_tagged(logs::ByteReader& body) {
-  for (int skipped = 0; skipped < 6; ++skipped) serialized_number(body);
+Gtid Gtid::read_tagged_event(logs::ByteReader& body) {
+  for (int skipped = 0; skipped < 6; ++skipped) read_serialized_varint(body);
   std::string uuid;
-  while (uuid.size() < 16) uuid += static_cast<char>(serialized_number(body));
+  while (uuid.size() < 16) uuid += static_cast<char>(read_serialized_varint(body));
   Gtid gtid{backends::uuid_text(uuid)};
-  serialized_number(body);
-  gtid.number = serialized_number(body) >> 1U;
-  serialized_number(body);
-  const std::string_view tag = body.bytes(serialized_number(body));
+  read_serialized_varint(body);
+  gtid.number = read_serialized_varint(body) >> 1U;
+  read_serialized_varint(body);
+  const std::string_view tag = body.bytes(read_serialized_varint(body));
   if (tag.empty() || tag.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") != std::string_view::npos)
-    logs::refuse_message("a GTID has no valid tag");
+    logs::throw_corrupt_log_message("a GTID has no valid tag");
   gtid.source.append(":").append(tag);
   return gtid;
 }
@@ -63,7 +63,7 @@ GtidSet GtidSet::parse(std::string_view text) {
       std::string_view range = detail::cut_word(part, ':');
       const std::string_view front = detail::cut_word(range, '-');
       if (const std::optional<std::uint64_t> first = detail::parse_number<std::uint64_t>(front))
-        set.ranges_[source][*first] = std::max(*first, decimal_or_zero(range));
+        set.ranges_by_source_[source][*first] = std::max(*first, decimal_or_zero(range));
       else
         source = uuid + ":" + std::string(front);
     }
@@ -73,22 +73,23 @@ GtidSet GtidSet::parse(std::string_view text) {
 
 std::string GtidSet::text() const {
   std::vector<std::string> parts;
-  for (const auto& [source, ranges] : ranges_) {
+  for (const auto& [source, ranges] : ranges_by_source_) {
     parts.push_back(source);
     for (const auto& [first, last] : ranges) parts.back() += ":" + std::to_string(first) + "-" + std::to_string(last);
   }
-  for (const auto& [domain, last] : domains_) parts.push_back(last.source + "-" + std::to_string(last.number));
+  for (const auto& [domain, last] : last_gtid_by_domain_)
+    parts.push_back(last.source + "-" + std::to_string(last.number));
   return backends::list_of(parts, ",");
 }
 
 // A set with tags has the format's number on both sides of the count, and a tag behind each UUID.
 std::string GtidSet::encoded() const {
-  const bool has_tags =
-      std::any_of(ranges_.begin(), ranges_.end(), [](const auto& one) { return one.first.size() > kUuidLength; });
-  const std::uint64_t count = ranges_.size();
+  const bool has_tags = std::any_of(ranges_by_source_.begin(), ranges_by_source_.end(),
+                                    [](const auto& one) { return one.first.size() > kUuidLength; });
+  const std::uint64_t count = ranges_by_source_.size();
   std::string bytes;
   logs::append_little_endian(bytes, has_tags ? std::uint64_t{1} << 56U | count << 8U | 1U : count, 8);
-  for (const auto& [source, ranges] : ranges_) {
+  for (const auto& [source, ranges] : ranges_by_source_) {
     std::string_view tag = source;
     std::string uuid(detail::cut_word(tag, ':'));
     std::erase(uuid, '-');
@@ -103,10 +104,10 @@ std::string GtidSet::encoded() const {
 
 void GtidSet::add(const Gtid& gtid) {
   if (gtid.source.size() < kUuidLength) {
-    domains_[gtid.source.substr(0, gtid.source.find('-'))] = gtid;
+    last_gtid_by_domain_[gtid.source.substr(0, gtid.source.find('-'))] = gtid;
     return;
   }
-  auto& ranges = ranges_[gtid.source];
+  auto& ranges = ranges_by_source_[gtid.source];
   const auto after = ranges.upper_bound(gtid.number);
   const bool extends = after != ranges.begin() && std::prev(after)->second + 1 >= gtid.number;
   std::uint64_t& last = extends ? std::prev(after)->second : ranges[gtid.number];
@@ -117,23 +118,23 @@ void GtidSet::add(const Gtid& gtid) {
 }
 
 bool GtidSet::shares_source_with(const GtidSet& other) const {
-  return std::any_of(ranges_.begin(), ranges_.end(),
-                     [&](const auto& one) { return other.ranges_.contains(one.first); });
+  return std::any_of(ranges_by_source_.begin(), ranges_by_source_.end(),
+                     [&](const auto& one) { return other.ranges_by_source_.contains(one.first); });
 }
 
-BinlogPlace BinlogPlace::parse(std::string_view text) {
-  BinlogPlace place;
+BinlogPosition BinlogPosition::parse(std::string_view text) {
+  BinlogPosition place;
   place.has_gtids = detail::cut_word(text) == "gtid";
   place.gtids = GtidSet::parse(detail::cut_word(text));
   place.offset = static_cast<std::uint32_t>(decimal_or_zero(detail::cut_word(text)));
-  place.file_begun = static_cast<std::uint32_t>(decimal_or_zero(detail::cut_word(text)));
+  place.file_created_unix_seconds = static_cast<std::uint32_t>(decimal_or_zero(detail::cut_word(text)));
   place.file = text;
   return place;
 }
 
-std::string BinlogPlace::text() const {
+std::string BinlogPosition::text() const {
   return (has_gtids ? "gtid " : "file ") + gtids.text() + ' ' + std::to_string(offset) + ' ' +
-         std::to_string(file_begun) + ' ' + file;
+         std::to_string(file_created_unix_seconds) + ' ' + file;
 }
 
 }  // namespace waybill::mysql

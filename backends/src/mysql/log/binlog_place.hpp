@@ -14,8 +14,8 @@ struct Gtid {
   std::uint64_t number{0};
 
   /// Each reads the body of a GTID event, and throws StorageError `corrupt`.
-  [[nodiscard]] static Gtid of_mysql(logs::ByteReader& body);
-  [[nodiscard]] static Gtid of_tagged(logs::ByteReader& body);
+  [[nodiscard]] static Gtid read_mysql_event(logs::ByteReader& body);
+  [[nodiscard]] static Gtid read_tagged_event(logs::ByteReader& body);
 };
 
 /// MySQL's set of transactions, or MariaDB's last transaction of each domain.
@@ -28,23 +28,24 @@ class GtidSet {
   [[nodiscard]] std::string encoded() const;
 
   void add(const Gtid& gtid);
-  [[nodiscard]] bool has_source(const std::string& uuid) const { return ranges_.contains(uuid); }
+  [[nodiscard]] bool has_source(const std::string& uuid) const { return ranges_by_source_.contains(uuid); }
   [[nodiscard]] bool shares_source_with(const GtidSet& other) const;
 
  private:
-  std::map<std::string, std::map<std::uint64_t, std::uint64_t>> ranges_;  ///< The first and last numbers, by source.
-  std::map<std::string, Gtid> domains_;
+  std::map<std::string, std::map<std::uint64_t, std::uint64_t>>
+      ranges_by_source_;  ///< The first and last numbers, by source.
+  std::map<std::string, Gtid> last_gtid_by_domain_;
 };
 
-struct BinlogPlace {
+struct BinlogPosition {
   std::string file{};
   std::uint32_t offset{0};  ///< It is 0 while only the GTIDs tell the place.
   /// When the file was created, which tells it from a later file of the same name; 0 if unknown.
-  std::uint32_t file_begun{0};
+  std::uint32_t file_created_unix_seconds{0};
   bool has_gtids{false};  ///< The last transaction had a GTID, so `gtids` stands for this place.
   GtidSet gtids{};
 
-  [[nodiscard]] static BinlogPlace parse(std::string_view text);
+  [[nodiscard]] static BinlogPosition parse(std::string_view text);
   [[nodiscard]] std::string text() const;
 };
 

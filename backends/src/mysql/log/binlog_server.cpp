@@ -11,18 +11,18 @@
 namespace waybill::mysql {
 namespace {
 
-using logs::requirement;
+using logs::requirement_finding;
 
-constexpr const char* kLogVariables = R"(SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format',
+constexpr const char* kBinlogVariablesSql = R"(SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format',
     'binlog_row_image', 'binlog_row_metadata', 'binlog_expire_logs_seconds', 'gtid_mode', 'server_uuid', 'read_only',
     'wsrep_on', 'log_slave_updates', 'log_replica_updates', 'lower_case_table_names', 'server_id', 'hostname', 'port',
     'group_replication_group_name', 'group_replication_single_primary_mode'))";
-constexpr const char* kMemberState =
+constexpr const char* kGroupMemberStateSql =
     "SELECT member_state FROM performance_schema.replication_group_members WHERE member_id = @@server_uuid";
-constexpr std::string_view kHolderOfOneLock = "SELECT COALESCE(NULLIF(IS_USED_LOCK(?), IS_USED_LOCK(?)), 0)";
-constexpr std::string_view kTakeSlotLock = "SELECT GET_LOCK(?, 1)";
+constexpr std::string_view kForeignLockHolderSql = "SELECT COALESCE(NULLIF(IS_USED_LOCK(?), IS_USED_LOCK(?)), 0)";
+constexpr std::string_view kTakeSlotLockSql = "SELECT GET_LOCK(?, 1)";
 
-bool has_word(const std::string& list, const std::string& word) {
+bool comma_list_contains(const std::string& list, const std::string& word) {
   return ("," + list + ",").find("," + word + ",") != std::string::npos;
 }
 
@@ -30,10 +30,10 @@ bool has_word(const std::string& list, const std::string& word) {
 
 BinlogServer::BinlogServer(Connection& connection, const logs::LogOptions& options)
     : connection_(connection),
-      slot_(options.slot),
+      slot_name_(options.slot),
       database_(options.database),
       is_mariadb_(is_mariadb(connection.handle())) {
-  for (const std::vector<std::string>& row : query_unprepared(kLogVariables)) variables_[row.at(0)] = row.at(1);
+  for (const std::vector<std::string>& row : query_unprepared(kBinlogVariablesSql)) variables_[row.at(0)] = row.at(1);
 }
 
 BinlogServer::Rows BinlogServer::query_unprepared(const std::string& sql, std::vector<std::string>* names) {
@@ -72,7 +72,7 @@ bool BinlogServer::logs_replicated_writes() const {
 
 // MariaDB requires a further privilege for the replica status. Without it, only the number of running replicas is
 // visible.
-BinlogServer::Replication BinlogServer::replication() try {
+BinlogServer::ReplicationState BinlogServer::replication_state() try {
   constexpr unsigned long kRenamedIn = 80022;
   std::vector<std::string> names;
   const bool has_old_name = mysql_get_server_version(connection_.handle()) < kRenamedIn;
@@ -84,46 +84,48 @@ BinlogServer::Replication BinlogServer::replication() try {
     int threads = 0;
     for (std::size_t at = 0; at < names.size(); ++at)
       if (names[at].ends_with("_Running") && channel[at] == "Yes") ++threads;
-    if (threads == 2) return Replication::running;
+    if (threads == 2) return ReplicationState::running;
   }
-  return channels.empty() ? Replication::none : Replication::stopped;
+  return channels.empty() ? ReplicationState::none : ReplicationState::stopped;
 } catch (const ServerError& error) {
   if (!error.traits().lacks_right) throw;
   const Rows status = query_unprepared("SHOW GLOBAL STATUS LIKE 'Slaves_running'");
-  return status.empty() ? Replication::unknown : status[0].at(1) == "0" ? Replication::none : Replication::running;
+  return status.empty()           ? ReplicationState::unknown
+         : status[0].at(1) == "0" ? ReplicationState::none
+                                  : ReplicationState::running;
 }
 
-BinlogServer::Replication BinlogServer::membership() try {
-  if (variable("wsrep_on") == "ON") return Replication::unknown;  // A node that is cut off refuses all statements.
-  if (variable("group_replication_group_name").empty()) return Replication::none;
-  const Rows state = query_unprepared(kMemberState);
-  return state.empty()                ? Replication::unknown
-         : state[0].at(0) == "ONLINE" ? Replication::running
-                                      : Replication::stopped;
+BinlogServer::ReplicationState BinlogServer::group_membership_state() try {
+  if (variable("wsrep_on") == "ON") return ReplicationState::unknown;  // A node that is cut off refuses all statements.
+  if (variable("group_replication_group_name").empty()) return ReplicationState::none;
+  const Rows state = query_unprepared(kGroupMemberStateSql);
+  return state.empty()                ? ReplicationState::unknown
+         : state[0].at(0) == "ONLINE" ? ReplicationState::running
+                                      : ReplicationState::stopped;
 } catch (const ServerError& error) {
   if (!error.traits().lacks_right) throw;
-  return Replication::unknown;
+  return ReplicationState::unknown;
 }
 
 // A promoted replica may keep its stopped channel. That is no problem if the last events were written on this server.
-std::optional<Finding> BinlogServer::trouble(const std::string& transaction) {
+std::optional<Finding> BinlogServer::replication_problem(const std::string& transaction) {
   const auto finding = [](const char* seen, const char* advice) {
-    return requirement(false, "log-replica", seen, advice);
+    return requirement_finding(false, "log-replica", seen, advice);
   };
-  const Replication state = replication();
-  if (state == Replication::running && !logs_replicated_writes())
+  const ReplicationState state = replication_state();
+  if (state == ReplicationState::running && !logs_replicated_writes())
     return finding("the server is a replica, and its log lacks what it gets", "follow the primary");
-  if (state == Replication::running || state == Replication::unknown) return {};
+  if (state == ReplicationState::running || state == ReplicationState::unknown) return {};
   if (is_read_only()) {
-    const Replication member = membership();
-    if (member == Replication::running || member == Replication::unknown) return {};
+    const ReplicationState member = group_membership_state();
+    if (member == ReplicationState::running || member == ReplicationState::unknown) return {};
     return finding("the server is read-only and does not replicate, so new commits do not reach its log",
                    "follow the primary, or list all hosts in the URL");
   }
   const std::string source = transaction.substr(0, transaction.find(':'));
   const bool is_own = is_mariadb_ ? source.ends_with('-' + variable("server_id")) : source == uuid();
   const bool is_gtid = !transaction.empty() && transaction.find('@') == std::string::npos;
-  if (state == Replication::none || is_own || !is_gtid || has_other_primaries()) return {};
+  if (state == ReplicationState::none || is_own || !is_gtid || has_other_primaries()) return {};
   return finding("the server's replication has stopped, so new commits do not reach its log",
                  "START REPLICA, or if it was promoted, RESET REPLICA ALL");
 }
@@ -148,14 +150,15 @@ Finding BinlogServer::rights_finding() {
                                                   (has("REPLICATION CLIENT") || has("BINLOG MONITOR") || has("SUPER")));
   std::string account = "'" + query_unprepared("SELECT CURRENT_USER()").at(0).at(0) + "'";
   account.replace(account.rfind('@'), 1, "'@'");
-  return requirement(may_read, "log-rights", account + (may_read ? " may" : " may not") + " read the binary log",
-                     "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO " + account);
+  return requirement_finding(may_read, "log-rights",
+                             account + (may_read ? " may" : " may not") + " read the binary log",
+                             "GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO " + account);
 }
 
 std::vector<Finding> BinlogServer::requirements() {
   const std::string reconnect = "; sessions that are open keep the old value";
   const auto setting = [&](const char* finding, const std::string& name, const std::string& value, std::string advice) {
-    return requirement(variable(name) == value, finding, name + " is " + variable(name), std::move(advice));
+    return requirement_finding(variable(name) == value, finding, name + " is " + variable(name), std::move(advice));
   };
   std::vector<Finding> findings{
       setting("log-enabled", "log_bin", "ON", "put log_bin into the server's configuration, and restart it"),
@@ -165,21 +168,22 @@ std::vector<Finding> BinlogServer::requirements() {
       rights_finding()};
   if (!logs_replicated_writes() && (variable("read_only") != "OFF" || variable("wsrep_on") == "ON"))
     findings.push_back(
-        requirement(false, "log-replica", "the server's log lacks what it gets from other servers",
-                    "put log_slave_updates into its configuration and restart it, or follow the primary"));
+        requirement_finding(false, "log-replica", "the server's log lacks what it gets from other servers",
+                            "put log_slave_updates into its configuration and restart it, or follow the primary"));
   if (findings.front().level != Finding::Level::ok || findings[3].level != Finding::Level::ok) return findings;
   const std::string database = query_unprepared("SELECT DATABASE()").at(0).at(0);
   const std::vector<std::string> status = log_status().at(0);
-  if ((!status.at(2).empty() && !has_word(status[2], database)) || has_word(status.at(3), database))
+  if ((!status.at(2).empty() && !comma_list_contains(status[2], database)) ||
+      comma_list_contains(status.at(3), database))
     findings.push_back(
-        requirement(false, "log-database", "the log leaves out the database " + database,
-                    "change binlog_do_db or binlog_ignore_db in the server's configuration, and restart it"));
+        requirement_finding(false, "log-database", "the log leaves out the database " + database,
+                            "change binlog_do_db or binlog_ignore_db in the server's configuration, and restart it"));
   return findings;
 }
 
 std::vector<Finding> BinlogServer::advice() {
   std::vector<Finding> findings;
-  if (const std::optional<Finding> seen = trouble({})) findings.push_back(*seen);
+  if (const std::optional<Finding> seen = replication_problem({})) findings.push_back(*seen);
   if (variable("binlog_row_metadata") != "FULL")
     findings.push_back(
         {Finding::Level::warning, "log-metadata",
@@ -258,13 +262,13 @@ GtidSet BinlogServer::subtract_gtids(const std::string& gtids, const std::string
   return GtidSet::parse(query_unprepared("SELECT GTID_SUBTRACT(" + sets + ")").at(0).at(0));
 }
 
-BinlogPlace BinlogServer::log_end() {
+BinlogPosition BinlogServer::log_end() {
   const std::vector<std::string> status = log_status().at(0);
   return {status.at(0), detail::parse_number<std::uint32_t>(status.at(1)).value_or(UINT32_MAX), 0, has_gtids(),
           GtidSet::parse(is_mariadb_ ? query_unprepared("SELECT @@global.gtid_binlog_pos").at(0).at(0) : status.at(4))};
 }
 
-BinlogServer::Rows BinlogServer::prepared() {
+BinlogServer::Rows BinlogServer::prepared_xa_transactions() {
   try {
     return query_unprepared("XA RECOVER");
   } catch (const ServerError& error) {
@@ -275,17 +279,17 @@ BinlogServer::Rows BinlogServer::prepared() {
 
 // A transaction is in the log before its rows are visible, and a prepared one long before.
 void BinlogServer::await_logged_transactions() {
-  const Rows before = prepared();
+  const Rows before = prepared_xa_transactions();
   std::this_thread::sleep_for(std::chrono::seconds{1});
-  const Rows after = prepared();
+  const Rows after = prepared_xa_transactions();
   if (std::find_first_of(before.begin(), before.end(), after.begin(), after.end()) != before.end())
     throw StorageError(ErrorCode::busy, "a first start must wait for the prepared transactions that XA RECOVER lists");
 }
 
-bool BinlogServer::take_lock() {
+bool BinlogServer::try_take_slot_lock() {
   connection_.execute("SET wait_timeout = " + std::to_string(logs::kLockIdleLimit.count()));
   const auto take = [&](const std::string& name) {
-    return first_integer(connection_.statements().get(kTakeSlotLock).add(name)) == 1;
+    return first_integer(connection_.statements().get(kTakeSlotLockSql).add(name)) == 1;
   };
   const auto [of_server, of_database] = lock_names();
   return take(of_server) && take(of_database);
@@ -294,13 +298,13 @@ bool BinlogServer::take_lock() {
 // The first lock is named by the slot alone, as in earlier releases. The second also has the database, so that a relay
 // of this database can be told from a source elsewhere that happens to have the same slot.
 std::pair<std::string, std::string> BinlogServer::lock_names() const {
-  return {"waybill log " + detail::hex_digits(detail::fnv1a(slot_)),
-          "waybill log " + detail::hex_digits(detail::fnv1a(slot_ + ' ' + detail::folded(database_)))};
+  return {"waybill log " + detail::hex_digits(detail::fnv1a(slot_name_)),
+          "waybill log " + detail::hex_digits(detail::fnv1a(slot_name_ + ' ' + detail::folded(database_)))};
 }
 
 std::optional<std::int64_t> BinlogServer::foreign_holder() {
   const auto [of_server, of_database] = lock_names();
-  const auto holder = first_integer(connection_.statements().get(kHolderOfOneLock).add(of_server, of_database));
+  const auto holder = first_integer(connection_.statements().get(kForeignLockHolderSql).add(of_server, of_database));
   return holder == 0 ? std::nullopt : holder;
 }
 

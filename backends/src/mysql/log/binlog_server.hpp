@@ -31,14 +31,14 @@ class BinlogServer {
   [[nodiscard]] bool has_gtids() const { return is_mariadb_ || variable("gtid_mode") == "ON"; }
   [[nodiscard]] bool has_other_primaries() const;
   [[nodiscard]] bool is_read_only() { return connection_.is_read_only(); }
-  [[nodiscard]] bool is_replica() { return replication() == Replication::running; }
+  [[nodiscard]] bool is_replica() { return replication_state() == ReplicationState::running; }
   /// Returns what must hold before the log can be followed.
   [[nodiscard]] std::vector<Finding> requirements();
   /// Returns the findings of `waybill doctor` about recommended settings, and about how much log the server keeps.
   [[nodiscard]] std::vector<Finding> advice();
   /// Returns why the application's commits do not reach this log, or nothing. `transaction` names the last one that had
   /// events, if that is known.
-  [[nodiscard]] std::optional<Finding> trouble(const std::string& transaction);
+  [[nodiscard]] std::optional<Finding> replication_problem(const std::string& transaction);
 
   /// Returns the server's log files, oldest first. The list is never empty.
   [[nodiscard]] std::vector<File> files();
@@ -46,7 +46,7 @@ class BinlogServer {
   [[nodiscard]] std::vector<File> files_from(std::string_view name);
   [[nodiscard]] Timestamp now();
   [[nodiscard]] GtidSet gtids_before(const std::string& file);
-  [[nodiscard]] BinlogPlace log_end();
+  [[nodiscard]] BinlogPosition log_end();
   /// Returns some of the events from that offset on, as SHOW BINLOG EVENTS does.
   [[nodiscard]] Rows events(const std::string& file, const std::string& offset);
   /// The next three work on MySQL's GTID sets. unexecuted_gtids() returns those of `gtids` that the server has not
@@ -56,31 +56,31 @@ class BinlogServer {
   [[nodiscard]] GtidSet subtract_gtids(const std::string& gtids, const std::string& others);
 
   /// Returns whether XA RECOVER lists a transaction. It is false too if this account may not run that statement.
-  [[nodiscard]] bool has_prepared_transactions() { return !prepared().empty(); }
+  [[nodiscard]] bool has_prepared_transactions() { return !prepared_xa_transactions().empty(); }
   /// Waits a second, so that the transactions now in the log are probably visible. Throws `busy` if an XA transaction
   /// stays prepared throughout.
   void await_logged_transactions();
   /// Takes the slot's lock, which this connection then holds until it ends. Returns false if another connection has it.
-  [[nodiscard]] bool take_lock();
+  [[nodiscard]] bool try_take_slot_lock();
   /// Returns the id of the connection that holds the slot's lock, unless it has shown that it follows this database.
   [[nodiscard]] std::optional<std::int64_t> foreign_holder();
 
  private:
-  enum class Replication { unknown, none, stopped, running };
+  enum class ReplicationState { unknown, none, stopped, running };
 
   /// Runs a statement that can't be prepared. NULL comes as an empty text. `names` gets those of the columns.
   [[nodiscard]] Rows query_unprepared(const std::string& sql, std::vector<std::string>* names = nullptr);
   [[nodiscard]] std::pair<std::string, std::string> lock_names() const;
   [[nodiscard]] Rows log_status();
-  [[nodiscard]] Rows prepared();
-  [[nodiscard]] Replication replication();
-  [[nodiscard]] Replication membership();
+  [[nodiscard]] Rows prepared_xa_transactions();
+  [[nodiscard]] ReplicationState replication_state();
+  [[nodiscard]] ReplicationState group_membership_state();
   [[nodiscard]] bool logs_replicated_writes() const;
   [[nodiscard]] std::string setting_advice(const std::string& assignment) const;
   [[nodiscard]] Finding rights_finding();
 
   Connection& connection_;
-  const std::string slot_;
+  const std::string slot_name_;
   const std::string database_;
   const bool is_mariadb_;
   std::map<std::string, std::string> variables_;

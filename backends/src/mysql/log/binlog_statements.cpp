@@ -38,7 +38,7 @@ void skip_comments(std::string_view& sql) {
 }
 
 /// Cuts off the next name, keyword or sign, behind blanks and comments. A quoted name comes without its quotes.
-std::string_view cut_token(std::string_view& sql) {
+std::string_view consume_token(std::string_view& sql) {
   skip_comments(sql);
   if (sql.empty()) return sql;
   if (is_quote(sql.front())) {
@@ -64,19 +64,19 @@ bool is_one_of(std::string_view token, std::string_view words) {
 /// The words and names in a statement that decide its effect.
 struct StatementFacts {
   std::vector<std::string> tables{};
-  bool is_on_table{false};  ///< It is about tables, and not about an index, a trigger or a view.
-  bool is_target{false};    ///< A followed table is the first that it names.
-  bool is_conditional{false};
-  bool renames{false};
-  bool moves{false};
-  bool selects{false};
+  bool is_table_statement{false};          ///< It is about tables, and not about an index, a trigger or a view.
+  bool names_followed_table_first{false};  ///< A followed table is the first that it names.
+  bool has_if_exists_clause{false};
+  bool has_rename_keyword{false};
+  bool reorders_columns{false};
+  bool has_select_keyword{false};
 };
 
-bool moves_column(std::string_view word, std::string_view rest) {
+bool is_column_reorder_clause(std::string_view word, std::string_view rest) {
   constexpr std::string_view kNoColumns = " index key primary foreign constraint check default partition ";
   if (!is_one_of(word, " drop rename ")) return is_one_of(word, " first after change ");
   skip_comments(rest);
-  return rest.empty() || is_quote(rest.front()) || !is_one_of(cut_token(rest), kNoColumns);
+  return rest.empty() || is_quote(rest.front()) || !is_one_of(consume_token(rest), kNoColumns);
 }
 
 /// Collects those facts. With `stops`, the scan ends at the statement's first name.
@@ -86,24 +86,24 @@ StatementFacts scan_statement(const FollowedTable& table, std::string_view datab
   for (skip_comments(sql); !sql.empty() && (is_first || !stops); skip_comments(sql)) {
     std::string_view in_database = database;
     const bool is_quoted = is_quote(sql.front());
-    std::string_view name = cut_token(sql);
+    std::string_view name = consume_token(sql);
     if (!is_quoted) {
-      facts.is_on_table = facts.is_on_table || (is_first && is_one_of(name, " table tables "));
-      facts.is_conditional = facts.is_conditional || (is_first && is_one_of(name, " exists "));
-      facts.renames = facts.renames || is_one_of(name, " rename ");
-      facts.selects = facts.selects || is_one_of(name, " select ");
-      facts.moves = facts.moves || (!is_first && moves_column(name, sql));
+      facts.is_table_statement = facts.is_table_statement || (is_first && is_one_of(name, " table tables "));
+      facts.has_if_exists_clause = facts.has_if_exists_clause || (is_first && is_one_of(name, " exists "));
+      facts.has_rename_keyword = facts.has_rename_keyword || is_one_of(name, " rename ");
+      facts.has_select_keyword = facts.has_select_keyword || is_one_of(name, " select ");
+      facts.reorders_columns = facts.reorders_columns || (!is_first && is_column_reorder_clause(name, sql));
       if (is_one_of(name, " low_priority delayed high_priority online ignore into table or replace if not exists "))
         continue;
     }
-    if (std::string_view rest = sql; cut_token(rest) == ".") {
+    if (std::string_view rest = sql; consume_token(rest) == ".") {
       in_database = name;
-      name = cut_token(rest);
+      name = consume_token(rest);
       sql = rest;
     }
     if (table.is(in_database, name)) {
-      facts.tables.push_back(table.whole_name(in_database, name));
-      facts.is_target = facts.is_target || is_first;
+      facts.tables.push_back(table.qualified_table_name(in_database, name));
+      facts.names_followed_table_first = facts.names_followed_table_first || is_first;
     }
     is_first = false;
   }
@@ -112,25 +112,31 @@ StatementFacts scan_statement(const FollowedTable& table, std::string_view datab
 
 // MySQL logs CREATE TABLE IF NOT EXISTS even if it does nothing, so it does not count as replacing the table. If it did
 // create the table, an earlier DROP or RENAME has already had that effect.
-StatementEffect kind_of(std::string_view verb, const StatementFacts& facts) {
+StatementEffect effect_of_ddl(std::string_view verb, const StatementFacts& facts) {
   using enum StatementEffect;
-  if (is_one_of(verb, " truncate ")) return facts.is_target ? empties : none;
-  if (is_one_of(verb, " rename ")) return moves;
-  if (is_one_of(verb, " drop ")) return facts.is_on_table ? replaces : alters;
-  if (is_one_of(verb, " create ") && facts.is_on_table && facts.is_target && facts.selects) return inserts;
+  if (is_one_of(verb, " truncate ")) return facts.names_followed_table_first ? truncates : none;
+  if (is_one_of(verb, " rename ")) return reorders_columns;
+  if (is_one_of(verb, " drop ")) return facts.is_table_statement ? replaces : alters;
+  if (is_one_of(verb, " create ") && facts.is_table_statement && facts.names_followed_table_first &&
+      facts.has_select_keyword)
+    return inserts;
   if (is_one_of(verb, " create "))
-    return facts.is_on_table && facts.is_target && !facts.is_conditional ? replaces : alters;
-  return facts.is_on_table && (facts.is_target ? facts.moves : facts.renames) ? moves : alters;
+    return facts.is_table_statement && facts.names_followed_table_first && !facts.has_if_exists_clause ? replaces
+                                                                                                       : alters;
+  return facts.is_table_statement &&
+                 (facts.names_followed_table_first ? facts.reorders_columns : facts.has_rename_keyword)
+             ? reorders_columns
+             : alters;
 }
 
 /// MariaDB logs a statement with the `SET STATEMENT … FOR` or the `ANALYZE` that stood before it.
-std::string_view cut_verb(std::string_view& sql) {
-  std::string_view verb = cut_token(sql);
-  while (is_one_of(verb, " set ") && is_one_of(cut_token(sql), " statement ")) {
-    while (!sql.empty() && !is_one_of(cut_token(sql), " for ")) continue;
-    verb = cut_token(sql);
+std::string_view consume_verb(std::string_view& sql) {
+  std::string_view verb = consume_token(sql);
+  while (is_one_of(verb, " set ") && is_one_of(consume_token(sql), " statement ")) {
+    while (!sql.empty() && !is_one_of(consume_token(sql), " for ")) continue;
+    verb = consume_token(sql);
   }
-  while (is_one_of(verb, " analyze format = json ")) verb = cut_token(sql);
+  while (is_one_of(verb, " analyze format = json ")) verb = consume_token(sql);
   return verb;
 }
 
@@ -138,14 +144,14 @@ std::string_view cut_verb(std::string_view& sql) {
 bool skip_one_of(std::string_view& sql, std::string_view words) {
   skip_comments(sql);
   std::string_view rest = sql;
-  if (sql.empty() || is_quote(sql.front()) || !is_one_of(cut_token(rest), words)) return false;
+  if (sql.empty() || is_quote(sql.front()) || !is_one_of(consume_token(rest), words)) return false;
   sql = rest;
   return true;
 }
 
 /// Cuts off everything up to and including the first of these keywords. Returns false if there is none.
 bool skip_past_one_of(std::string_view& sql, std::string_view words) {
-  for (; !sql.empty(); cut_token(sql))
+  for (; !sql.empty(); consume_token(sql))
     if (skip_one_of(sql, words)) return true;
   return false;
 }
@@ -155,27 +161,28 @@ struct ObjectName {
   std::string_view name{};
 };
 
-ObjectName cut_object_name(std::string_view& sql, std::string_view database) {
-  const std::string_view first = cut_token(sql);
-  return skip_one_of(sql, " . ") ? ObjectName{first, cut_token(sql)} : ObjectName{database, first};
+ObjectName consume_object_name(std::string_view& sql, std::string_view database) {
+  const std::string_view first = consume_token(sql);
+  return skip_one_of(sql, " . ") ? ObjectName{first, consume_token(sql)} : ObjectName{database, first};
 }
 
 /// Returns each table's name before and after, in order. A new table has none before, and a dropped one none after.
 std::vector<std::pair<ObjectName, ObjectName>> name_changes(std::string_view database, std::string_view sql) {
-  const std::string verb = detail::folded(cut_verb(sql));
+  const std::string verb = detail::folded(consume_verb(sql));
   while (skip_one_of(sql, " or replace online ignore ")) continue;
   if (!is_one_of(verb, " alter create drop rename ") || !skip_one_of(sql, " table tables ")) return {};
   while (skip_one_of(sql, " if not exists ")) continue;
   std::vector<std::pair<ObjectName, ObjectName>> changes;
   do {
-    const ObjectName table = cut_object_name(sql, database);
+    const ObjectName table = consume_object_name(sql, database);
     if (verb == "create") return {{ObjectName{}, table}};
     if (verb == "drop") changes.emplace_back(table, ObjectName{});
-    if (verb == "rename" && skip_past_one_of(sql, " to ")) changes.emplace_back(table, cut_object_name(sql, database));
+    if (verb == "rename" && skip_past_one_of(sql, " to "))
+      changes.emplace_back(table, consume_object_name(sql, database));
     while (verb == "alter" && skip_past_one_of(sql, " rename ")) {
       if (skip_one_of(sql, " column index key ")) continue;
       skip_one_of(sql, " to as = ");
-      changes = {{table, cut_object_name(sql, database)}};
+      changes = {{table, consume_object_name(sql, database)}};
     }
   } while (skip_one_of(sql, " , "));
   return changes;
@@ -196,7 +203,7 @@ bool is_followed_name(const FollowedTable& table, ObjectName object) {
 }
 
 /// In Big5, GBK, GB18030 and Shift JIS, the second byte of a character may look like a backslash or a backtick.
-bool begins_two_bytes(std::uint64_t collation, unsigned char byte) {
+bool is_multibyte_lead_byte(std::uint64_t collation, unsigned char byte) {
   constexpr auto kChinese = std::to_array<std::uint64_t>({1, 84, 28, 87, 248, 249, 250});
   constexpr auto kJapanese = std::to_array<std::uint64_t>({13, 88, 95, 96});
   constexpr std::uint64_t kNoPad = 1024;  // MariaDB adds this for the variant of a collation that counts blanks.
@@ -208,11 +215,11 @@ bool begins_two_bytes(std::uint64_t collation, unsigned char byte) {
 }  // namespace
 
 // Each variable is a code and a value whose length only the code tells. Both servers write these five first.
-Quoting Quoting::of_status(std::string_view variables) {
+SessionQuoting SessionQuoting::from_status_variables(std::string_view variables) {
   enum StatusVariableCode : std::uint8_t { flags = 0, sql_mode = 1, auto_increment = 3, charset = 4, catalog = 6 };
   constexpr std::uint64_t kAnsiQuotes = 1U << 2U;
   constexpr std::uint64_t kNoBackslashEscapes = 1U << 20U;
-  Quoting quoting;
+  SessionQuoting quoting;
   for (logs::ByteReader rest(variables); !rest.empty();) {
     const std::uint8_t code = rest.byte();
     if (code == sql_mode) {
@@ -228,12 +235,12 @@ Quoting Quoting::of_status(std::string_view variables) {
   return quoting;
 }
 
-Quoting Quoting::of_mode(std::string_view names) {
+SessionQuoting SessionQuoting::from_sql_mode(std::string_view names) {
   const auto has = [&](std::string_view name) { return names.find(name) != std::string_view::npos; };
   return {has("NO_BACKSLASH_ESCAPES"), has("ANSI_QUOTES")};
 }
 
-std::string with_default_quoting(std::string_view sql, const Quoting& quoting) {
+std::string with_default_quoting(std::string_view sql, const SessionQuoting& quoting) {
   std::string plain;
   plain.reserve(sql.size());
   const auto copy = [&](std::size_t count) {
@@ -248,7 +255,7 @@ std::string with_default_quoting(std::string_view sql, const Quoting& quoting) {
       copy(static_cast<std::size_t>(behind.data() - sql.data()));
     }
     const char next = sql.front();
-    if (sql.size() > 1 && begins_two_bytes(quoting.collation, static_cast<unsigned char>(next))) {
+    if (sql.size() > 1 && is_multibyte_lead_byte(quoting.collation, static_cast<unsigned char>(next))) {
       copy(2);
       if (plain.back() == '\\' || plain.back() == '`') plain.back() = '_';
     } else if (next == '\\' && quote != 0 && quote != '`') {
@@ -265,10 +272,10 @@ std::string with_default_quoting(std::string_view sql, const Quoting& quoting) {
 
 bool FollowedTable::is(std::string_view in_database, std::string_view name) const {
   return is_followed_name(*this, {in_database, name}) ||
-         (!is_pattern && !renamed.empty() && renamed.contains(whole_name(in_database, name)));
+         (!is_pattern && !renamed.empty() && renamed.contains(qualified_table_name(in_database, name)));
 }
 
-std::string FollowedTable::whole_name(std::string_view in_database, std::string_view name) const {
+std::string FollowedTable::qualified_table_name(std::string_view in_database, std::string_view name) const {
   const std::string whole = std::string(in_database) + '.' + std::string(name);
   return ignores_case ? detail::folded(whole) : whole;
 }
@@ -276,17 +283,17 @@ std::string FollowedTable::whole_name(std::string_view in_database, std::string_
 std::vector<FollowedTable::Change> FollowedTable::follow_renames(std::string_view in_database, std::string_view sql) {
   std::vector<Change> changes;
   for (const auto& [from, to] : name_changes(in_database, sql)) {
-    const std::string before = whole_name(from.database, from.name);
-    const std::string after = whole_name(to.database, to.name);
+    const std::string before = qualified_table_name(from.database, from.name);
+    const std::string after = qualified_table_name(to.database, to.name);
     const auto known = renamed.extract(before);
     const std::string vacant = known ? known.mapped() : is_followed_name(*this, from) ? before : "";
     if (is_followed_name(*this, to)) {
-      if (!from.name.empty()) changes.push_back({vacant, after, strayed.erase(vacant) != 0});
+      if (!from.name.empty()) changes.push_back({vacant, after, stray_shards.erase(vacant) != 0});
       std::erase_if(renamed, [&](const auto& one) { return !is_pattern || one.second == after; });
-      strayed.erase(after);
+      stray_shards.erase(after);
     } else if (to.name.empty()) {
       if (!vacant.empty()) changes.push_back({vacant, {}, false});
-      strayed.erase(vacant);
+      stray_shards.erase(vacant);
     } else if (!vacant.empty()) {
       renamed[after] = vacant;
     }
@@ -294,8 +301,8 @@ std::vector<FollowedTable::Change> FollowedTable::follow_renames(std::string_vie
   return changes;
 }
 
-std::set<Action> actions_in(std::string_view database, std::string_view sql) {
-  std::set<Action> actions;
+std::set<WriteOrCall> writes_and_calls_in(std::string_view database, std::string_view sql) {
+  std::set<WriteOrCall> actions;
   const auto add = [&](const std::string& verb, ObjectName object) {
     actions.insert({verb, std::string(object.database), std::string(object.name)});
   };
@@ -305,39 +312,39 @@ std::set<Action> actions_in(std::string_view database, std::string_view sql) {
     if (skip_one_of(sql, " key ")) {
       if (skip_one_of(sql, " update ")) add("update", target);
     } else if (skip_one_of(sql, " insert replace load update delete call ")) {
-      const std::string verb = detail::folded(cut_token(start));
+      const std::string verb = detail::folded(consume_token(start));
       if (verb == "load") skip_past_one_of(sql, " into ");
       while (skip_one_of(sql, " low_priority delayed high_priority quick ignore into table from ")) continue;
       if (skip_one_of(sql, " ( ) ; ")) continue;  // It was a function of texts, or FOR UPDATE.
-      target = cut_object_name(sql, database);
+      target = consume_object_name(sql, database);
       add(is_one_of(verb, " replace load ") ? "insert" : verb, target);
       if (verb == "replace") add("delete", target);
     } else if (!skip_one_of(sql, " , ( = values ")) {
-      if (const ObjectName object = cut_object_name(sql, database); skip_one_of(sql, " ( ")) add("call", object);
+      if (const ObjectName object = consume_object_name(sql, database); skip_one_of(sql, " ( ")) add("call", object);
     }
   }
   return actions;
 }
 
-Action action_behind_view(const Action& on_view, std::string_view definition) {
+WriteOrCall write_to_base_table(const WriteOrCall& on_view, std::string_view definition) {
   skip_past_one_of(definition, " from ");
   while (skip_one_of(definition, " ( ")) continue;
-  const ObjectName table = cut_object_name(definition, on_view.database);
+  const ObjectName table = consume_object_name(definition, on_view.database);
   return {on_view.verb, std::string(table.database), std::string(table.name)};
 }
 
-Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql) {
-  const std::string_view verb = cut_verb(sql);
+EffectOnTables effect_on(const FollowedTable& table, std::string_view database, std::string_view sql) {
+  const std::string_view verb = consume_verb(sql);
   const bool inserts = is_one_of(verb, " insert replace load ");
   if (!inserts && !is_one_of(verb, " alter create rename truncate drop "))
     return {.is_opaque_write = is_one_of(verb, " update delete select do with ")};
   if (is_one_of(verb, " load "))
-    while (!sql.empty() && !is_one_of(cut_token(sql), " into ")) continue;
+    while (!sql.empty() && !is_one_of(consume_token(sql), " into ")) continue;
   StatementFacts facts = scan_statement(table, database, sql, inserts);
   if (facts.tables.empty()) return {.is_opaque_write = inserts};
-  const StatementEffect kind = inserts ? StatementEffect::inserts : kind_of(verb, facts);
+  const StatementEffect kind = inserts ? StatementEffect::inserts : effect_of_ddl(verb, facts);
   // In CREATE TABLE a LIKE b, only the first table is affected.
-  if (is_one_of(verb, " create ") && facts.is_target) facts.tables.resize(1);
+  if (is_one_of(verb, " create ") && facts.names_followed_table_first) facts.tables.resize(1);
   return {kind, std::move(facts.tables)};
 }
 

@@ -22,7 +22,7 @@ struct FollowedTable {
   bool is_pattern{false};                        ///< The two names are globs.
   std::string former{};                          ///< The table has had this name too.
   std::map<std::string, std::string> renamed{};  ///< This member and the next are copies of those in LogPosition.
-  std::set<std::string> strayed{};
+  std::set<std::string> stray_shards{};
   std::vector<std::string> others{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
   bool wants_deletes{false};          ///< Deleted rows are passed to the handler too.
 
@@ -37,7 +37,7 @@ struct FollowedTable {
   /// an archive or belong to another source.
   [[nodiscard]] bool is(std::string_view in_database, std::string_view name) const;
   /// Returns DATABASE.TABLE, as `renamed` has it.
-  [[nodiscard]] std::string whole_name(std::string_view in_database, std::string_view name) const;
+  [[nodiscard]] std::string qualified_table_name(std::string_view in_database, std::string_view name) const;
   /// Takes any statement of the log. Returns the tables that it renames to a followed name, or drops.
   std::vector<Change> follow_renames(std::string_view in_database, std::string_view sql);
 };
@@ -45,55 +45,55 @@ struct FollowedTable {
 /// What a statement does to a followed table.
 enum class StatementEffect {
   none,
-  alters,    ///< Columns may have changed their types, or have been added at the end.
-  moves,     ///< Columns may also have changed their order or their names.
-  empties,   ///< The table is truncated, so keys may come again.
-  replaces,  ///< The table is dropped or created again.
-  inserts,   ///< Rows are inserted that the log does not show.
+  alters,            ///< Columns may have changed their types, or have been added at the end.
+  reorders_columns,  ///< Columns may also have changed their order or their names.
+  truncates,         ///< The table is truncated, so keys may come again.
+  replaces,          ///< The table is dropped or created again.
+  inserts,           ///< Rows are inserted that the log does not show.
 };
 
-struct Effect {
+struct EffectOnTables {
   StatementEffect kind{StatementEffect::none};
   std::vector<std::string> tables{};  ///< The followed tables that the statement names, as DATABASE.TABLE.
   bool is_opaque_write{false};        ///< It may insert through a trigger, a stored function or a view.
 
-  [[nodiscard]] bool may_move_columns() const noexcept {
-    return kind == StatementEffect::moves || kind == StatementEffect::replaces;
+  [[nodiscard]] bool may_reorder_columns() const noexcept {
+    return kind == StatementEffect::reorders_columns || kind == StatementEffect::replaces;
   }
 };
 
 /// The settings of a session that decide where a quoted text ends.
-struct Quoting {
+struct SessionQuoting {
   bool has_no_escapes{false};   ///< sql_mode has NO_BACKSLASH_ESCAPES.
   bool has_ansi_quotes{false};  ///< sql_mode has ANSI_QUOTES, so double quotes enclose a name.
   std::uint64_t collation{0};   ///< The number that stands for the client's character set.
 
   /// Reads the status variables of a statement in the log. Throws StorageError `corrupt`.
-  [[nodiscard]] static Quoting of_status(std::string_view variables);
+  [[nodiscard]] static SessionQuoting from_status_variables(std::string_view variables);
   /// Reads an sql_mode as the catalogue shows it.
-  [[nodiscard]] static Quoting of_mode(std::string_view names);
+  [[nodiscard]] static SessionQuoting from_sql_mode(std::string_view names);
 };
 
 /// Returns the statement as a session with the default settings would have written it. All functions here take
 /// statements in that form.
-[[nodiscard]] std::string with_default_quoting(std::string_view sql, const Quoting& quoting);
+[[nodiscard]] std::string with_default_quoting(std::string_view sql, const SessionQuoting& quoting);
 
 /// `database` is the default one of the statement's session.
-[[nodiscard]] Effect effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);
+[[nodiscard]] EffectOnTables effect_on(const FollowedTable& table, std::string_view database, std::string_view sql);
 
 /// A write to a table or a view, or the call of a routine.
-struct Action {
+struct WriteOrCall {
   std::string verb;  ///< insert, update, delete or call
   std::string database;
   std::string name;
 
-  auto operator<=>(const Action&) const = default;
+  auto operator<=>(const WriteOrCall&) const = default;
 };
 
 /// Returns the writes and calls in a statement, or in the body of a trigger or a routine. Of a write to several tables,
 /// only the first table is returned.
-[[nodiscard]] std::set<Action> actions_in(std::string_view database, std::string_view sql);
+[[nodiscard]] std::set<WriteOrCall> writes_and_calls_in(std::string_view database, std::string_view sql);
 /// Returns what a write to a view does to the first table of its definition.
-[[nodiscard]] Action action_behind_view(const Action& on_view, std::string_view definition);
+[[nodiscard]] WriteOrCall write_to_base_table(const WriteOrCall& on_view, std::string_view definition);
 
 }  // namespace waybill::mysql

@@ -18,8 +18,8 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::size_t kMostFetched = std::size_t{256} << 10U;
-constexpr unsigned kLostConnection = 2013;
+constexpr std::size_t kMaxPrefetchedBytes = std::size_t{256} << 10U;
+constexpr unsigned kLostConnectionErrno = 2013;
 
 /// A server drops the older of two readers with the same id, so the id is random. It is never 0, for which the server
 /// would end the dump at the end of the log.
@@ -33,7 +33,7 @@ unsigned random_server_id() { return std::random_device{}() | 0x80000000U; }
 class BinlogStream::DumpRequest {
  public:
   DumpRequest(MYSQL* mysql, const std::string& file, std::uint32_t offset, const std::string& gtids) : mysql_(mysql) {
-    gtids.empty() ? ask_by_file(file, offset) : ask_by_gtids(gtids);
+    gtids.empty() ? request_dump_by_file(file, offset) : request_dump_by_gtids(gtids);
   }
 
   std::string_view fetch() {
@@ -43,7 +43,7 @@ class BinlogStream::DumpRequest {
   }
 
  private:
-  void ask_by_file(const std::string& file, std::uint32_t offset) {
+  void request_dump_by_file(const std::string& file, std::uint32_t offset) {
     const std::unique_ptr<MARIADB_RPL, decltype(&mariadb_rpl_close)> request(mariadb_rpl_init(mysql_),
                                                                              mariadb_rpl_close);
     if (!request) throw_last_error(mysql_, "ask for the binary log");
@@ -54,7 +54,7 @@ class BinlogStream::DumpRequest {
   }
 
   // The command has flags, the reader's id, an empty file name, an offset and the set.
-  void ask_by_gtids(const std::string& gtids) {
+  void request_dump_by_gtids(const std::string& gtids) {
     constexpr int kDumpByGtids = 30;
     std::string command(2, '\0');
     for (const std::uint64_t number : {std::uint64_t{random_server_id()}, std::uint64_t{0}, std::uint64_t{4},
@@ -98,7 +98,7 @@ class BinlogStream::DumpRequest {
 
 // With the checksum setting NONE, only the events after a file's format description have a checksum. net_write_timeout
 // is raised because a slow destination can keep the source from reading for longer than the server waits by default.
-BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start) : connection_(options) {
+BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPosition& start) : connection_(options) {
   const std::string period =
       std::to_string(std::min<Duration>(options.timeout / 4, std::chrono::seconds{1}).count() * 1000);
   connection_.execute(
@@ -110,56 +110,57 @@ BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPlace& start
               ? std::make_unique<DumpRequest>(connection_.handle(), "", 4, by_state ? "" : start.gtids.encoded())
               : std::make_unique<DumpRequest>(connection_.handle(), start.file, start.offset, "");
   socket_ = ::fcntl(connection_.handle()->net.fd, F_DUPFD_CLOEXEC, 0);
-  thread_ = detail::start_thread([this] { fetch_all(); });
+  thread_ = detail::start_thread([this] { run_fetch_loop(); });
 }
 
 BinlogStream::~BinlogStream() {
   std::unique_lock lock(mutex_);
   is_stopped_ = true;
   lock.unlock();
-  changed_.notify_all();
+  buffer_changed_.notify_all();
   (void)::shutdown(socket_, SHUT_RD);
   thread_.join();
   (void)::close(socket_);
 }
 
-void BinlogStream::fetch_all() noexcept {
+void BinlogStream::run_fetch_loop() noexcept {
   (void)mysql_thread_init();
   try {
     for (;;) {
       const std::string_view packet = dump_->fetch();
-      if (!packet.starts_with('\0')) throw_error(kLostConnection, "read the binary log", "the server has ended it");
+      if (!packet.starts_with('\0'))
+        throw_error(kLostConnectionErrno, "read the binary log", "the server has ended it");
       std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return is_stopped_ || fetched_buffer_.size() < kMostFetched; });
+      buffer_changed_.wait(lock, [this] { return is_stopped_ || fetched_buffer_.size() < kMaxPrefetchedBytes; });
       if (is_stopped_) break;
       const bool is_first = fetched_buffer_.empty();
       logs::append_little_endian(fetched_buffer_, packet.size() - 1, 4);
       fetched_buffer_ += packet.substr(1);
       lock.unlock();
-      if (is_first) changed_.notify_all();
+      if (is_first) buffer_changed_.notify_all();
     }
   } catch (...) {
     const std::lock_guard lock(mutex_);
     error_ = std::current_exception();
-    changed_.notify_all();
+    buffer_changed_.notify_all();
   }
   mysql_thread_end();
 }
 
 std::optional<std::string_view> BinlogStream::next(Duration wait) {
-  if (unread_.empty()) {
+  if (unread_events_.empty()) {
     consuming_buffer_.clear();
-    if (consuming_buffer_.capacity() > 8 * kMostFetched) consuming_buffer_.shrink_to_fit();
+    if (consuming_buffer_.capacity() > 8 * kMaxPrefetchedBytes) consuming_buffer_.shrink_to_fit();
     std::unique_lock lock(mutex_);
-    if (wait > Duration{0}) changed_.wait_for(lock, wait, [this] { return !fetched_buffer_.empty() || error_; });
+    if (wait > Duration{0}) buffer_changed_.wait_for(lock, wait, [this] { return !fetched_buffer_.empty() || error_; });
     if (fetched_buffer_.empty() && error_) std::rethrow_exception(error_);
     if (fetched_buffer_.empty()) return std::nullopt;
     consuming_buffer_.swap(fetched_buffer_);
     lock.unlock();
-    changed_.notify_all();
-    unread_ = logs::ByteReader(consuming_buffer_);
+    buffer_changed_.notify_all();
+    unread_events_ = logs::ByteReader(consuming_buffer_);
   }
-  return unread_.bytes(unread_.little_endian(4));
+  return unread_events_.bytes(unread_events_.little_endian(4));
 }
 
 }  // namespace waybill::mysql

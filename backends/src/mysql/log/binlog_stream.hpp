@@ -15,7 +15,7 @@ namespace waybill::mysql {
 /// 256 KiB ahead. The methods are for one thread, and throw StorageError.
 class BinlogStream {
  public:
-  BinlogStream(const MysqlOptions& options, const BinlogPlace& start);
+  BinlogStream(const MysqlOptions& options, const BinlogPosition& start);
   ~BinlogStream();
   BinlogStream(const BinlogStream&) = delete;
   BinlogStream& operator=(const BinlogStream&) = delete;
@@ -25,16 +25,16 @@ class BinlogStream {
 
  private:
   class DumpRequest;
-  void fetch_all() noexcept;
+  void run_fetch_loop() noexcept;
 
   Connection connection_;
   int socket_{-1};  ///< The socket is a duplicate, since a library closes its own at an error.
   std::unique_ptr<DumpRequest> dump_;
   std::string consuming_buffer_;
-  logs::ByteReader unread_{{}};  ///< The rest of consuming_buffer_.
+  logs::ByteReader unread_events_{{}};  ///< The rest of consuming_buffer_.
 
   std::mutex mutex_;  ///< The mutex guards the members below.
-  std::condition_variable changed_;
+  std::condition_variable buffer_changed_;
   std::string fetched_buffer_;  ///< Events, each behind its length.
   std::exception_ptr error_;
   bool is_stopped_{false};

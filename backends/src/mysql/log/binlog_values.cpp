@@ -22,27 +22,30 @@
 namespace waybill::mysql {
 namespace {
 
-using logs::refuse_message;
+using logs::throw_corrupt_log_message;
 
-constexpr unsigned kGroupDigits = 9;
+constexpr unsigned kDecimalGroupDigits = 9;
 /// A DECIMAL is kept in groups of nine digits. These are the bytes of a group with so many digits.
-constexpr std::array<unsigned, 10> kGroupBytes{0, 1, 1, 2, 2, 3, 3, 4, 4, 4};
+constexpr std::array<unsigned, 10> kDecimalGroupBytes{0, 1, 1, 2, 2, 3, 3, 4, 4, 4};
 
-unsigned decimal_bytes(unsigned digits) { return digits / kGroupDigits * 4 + kGroupBytes[digits % kGroupDigits]; }
+unsigned decimal_bytes(unsigned digits) {
+  return digits / kDecimalGroupDigits * 4 + kDecimalGroupBytes[digits % kDecimalGroupDigits];
+}
 
-std::string padded_number(std::uint64_t number, std::size_t width) {
+std::string zero_padded_number(std::uint64_t number, std::size_t width) {
   std::string digits = std::to_string(number);
   return digits.insert(0, width - std::min(width, digits.size()), '0');
 }
 
 std::string day_text(std::uint64_t year, std::uint64_t month, std::uint64_t day) {
-  return padded_number(year, 4) + '-' + padded_number(month, 2) + '-' + padded_number(day, 2);
+  return zero_padded_number(year, 4) + '-' + zero_padded_number(month, 2) + '-' + zero_padded_number(day, 2);
 }
 
 /// A packed time has its year and month, day, hour, minute and second in 17, 5, 5, 6 and 6 bits.
 std::string time_text(bool is_negative, std::uint64_t packed, std::uint64_t microseconds, unsigned scale) {
-  return (is_negative ? "-" : "") + padded_number(packed >> 12U, 2) + ':' + padded_number(packed >> 6U & 63U, 2) + ':' +
-         padded_number(packed & 63U, 2) + (scale == 0 ? "" : '.' + padded_number(microseconds, 6).substr(0, scale));
+  return (is_negative ? "-" : "") + zero_padded_number(packed >> 12U, 2) + ':' +
+         zero_padded_number(packed >> 6U & 63U, 2) + ':' + zero_padded_number(packed & 63U, 2) +
+         (scale == 0 ? "" : '.' + zero_padded_number(microseconds, 6).substr(0, scale));
 }
 
 std::string datetime_text(std::uint64_t packed, std::uint64_t microseconds, unsigned scale) {
@@ -56,11 +59,11 @@ std::uint64_t microseconds_of(std::uint64_t fraction, unsigned scale) {
   return fraction * (scale <= 2 ? 10'000 : scale <= 4 ? 100 : 1);
 }
 
-std::string temporal_text(std::string_view raw, const ColumnImage& image) {
+std::string temporal_text(std::string_view raw, const ColumnLayout& image) {
   ByteReader value(raw);
   const unsigned scale = image.scale;
   const std::size_t fraction_bytes = (scale + 1) / 2;
-  if (image.type == LogType::time) {
+  if (image.type == BinlogColumnType::time) {
     const std::uint64_t zero = std::uint64_t{1} << (8 * raw.size() - 1);
     const std::uint64_t stored = value.big_endian(raw.size());
     const std::uint64_t size = stored < zero ? zero - stored : stored - zero;
@@ -69,14 +72,14 @@ std::string temporal_text(std::string_view raw, const ColumnImage& image) {
   }
   const std::uint64_t whole = value.big_endian(raw.size() - fraction_bytes);
   const std::uint64_t micros = microseconds_of(value.big_endian(fraction_bytes), scale);
-  if (image.type == LogType::datetime || whole == 0) return datetime_text(whole & 0x7FFFFFFFFF, micros, scale);
+  if (image.type == BinlogColumnType::datetime || whole == 0) return datetime_text(whole & 0x7FFFFFFFFF, micros, scale);
   std::string text = format_time(Timestamp{std::chrono::seconds{whole} + Duration{micros}});
   text[10] = ' ';
   return text.substr(0, scale == 0 ? 19 : 20 + scale);
 }
 
 /// Reads the labels of `enum('a','it''s')`.
-std::vector<std::string> labels_of(std::string_view type) {
+std::vector<std::string> parse_enum_labels(std::string_view type) {
   std::vector<std::string> labels;
   bool is_inside = false;
   for (std::size_t at = 0; at + 1 < type.size(); ++at) {
@@ -95,7 +98,7 @@ std::vector<std::string> labels_of(std::string_view type) {
 }
 
 /// Lays out `D.DDDe±XX` as the server does: without an exponent, unless that takes more than 14 further zeros.
-std::string without_short_exponent(std::string_view scientific) {
+std::string in_mysql_float_notation(std::string_view scientific) {
   const std::string sign = scientific.starts_with('-') ? "-" : "";
   scientific.remove_prefix(sign.size());
   std::string digits(detail::cut_word(scientific, 'e'));
@@ -111,29 +114,32 @@ std::string without_short_exponent(std::string_view scientific) {
 
 template <class... Format>
 std::string format_double(double number, Format... format) {
-  if (!std::isfinite(number)) refuse_message("a number is not finite");
+  if (!std::isfinite(number)) throw_corrupt_log_message("a number is not finite");
   std::array<char, 600> text{};
   return {text.data(), std::to_chars(text.data(), text.data() + text.size(), number, format...).ptr};
 }
 
 std::string double_text(double number) {
-  return without_short_exponent(format_double(number, std::chars_format::scientific));
+  return in_mysql_float_notation(format_double(number, std::chars_format::scientific));
 }
 
 std::string decimal_text(std::string_view raw, unsigned precision, unsigned scale) {
-  if (raw.empty() || scale > precision) refuse_message("a DECIMAL has no digits");
+  if (raw.empty() || scale > precision) throw_corrupt_log_message("a DECIMAL has no digits");
   std::string bytes(raw);
   const bool is_negative = (static_cast<unsigned char>(bytes[0]) & 0x80U) == 0;
   bytes[0] = static_cast<char>(static_cast<unsigned char>(bytes[0]) ^ 0x80U);
   for (char& c : bytes) c = is_negative ? static_cast<char>(~static_cast<unsigned char>(c)) : c;
   ByteReader groups(bytes);
-  const auto group = [&](unsigned digits) { return padded_number(groups.big_endian(kGroupBytes[digits]), digits); };
-  std::string text = group((precision - scale) % kGroupDigits);
-  for (unsigned count = (precision - scale) / kGroupDigits; count > 0; --count) text += group(kGroupDigits);
+  const auto group = [&](unsigned digits) {
+    return zero_padded_number(groups.big_endian(kDecimalGroupBytes[digits]), digits);
+  };
+  std::string text = group((precision - scale) % kDecimalGroupDigits);
+  for (unsigned count = (precision - scale) / kDecimalGroupDigits; count > 0; --count)
+    text += group(kDecimalGroupDigits);
   text.erase(0, std::min(text.find_first_not_of('0'), text.size() - 1));
   if (scale > 0) text += '.';
-  for (unsigned left = scale; left > 0; left -= std::min(left, kGroupDigits))
-    text += group(std::min(left, kGroupDigits));
+  for (unsigned left = scale; left > 0; left -= std::min(left, kDecimalGroupDigits))
+    text += group(std::min(left, kDecimalGroupDigits));
   return is_negative ? '-' + text : text;
 }
 
@@ -158,23 +164,23 @@ enum class JsonTag : std::uint8_t {
 
 class JsonPrinter {
  public:
-  JsonPrinter(std::string& text, std::size_t document_size, JsonBlanks blanks)
+  JsonPrinter(std::string& text, std::size_t document_size, JsonSpacing blanks)
       : text_(text),
         max_text_size_(text.size() + 16 * document_size + 100),
-        space_after_separator_(blanks == JsonBlanks::none ? "" : " ") {}
+        space_after_separator_(blanks == JsonSpacing::none ? "" : " ") {}
 
   void print(JsonTag tag, ByteReader value, int depth) {
     // The server stops at 100 levels. Entries that share their value could make a few bytes print without end.
-    if (depth > 200 || text_.size() > max_text_size_) refuse_message("a JSON value refers to itself");
+    if (depth > 200 || text_.size() > max_text_size_) throw_corrupt_log_message("a JSON value refers to itself");
     if (tag <= JsonTag::large_array) return print_container(tag, value, depth);
-    if (tag == JsonTag::string) return print_string(counted_bytes(value));
+    if (tag == JsonTag::string) return print_string(read_length_prefixed(value));
     if (tag == JsonTag::opaque) return print_opaque(value);
     text_ += scalar_text(tag, value);
   }
 
  private:
   /// The length has seven bits in each byte, the lowest first.
-  static std::string_view counted_bytes(ByteReader& value) {
+  static std::string_view read_length_prefixed(ByteReader& value) {
     std::uint64_t length = 0;
     for (unsigned shift = 0, more = 1; more != 0 && shift < 35; shift += 7) {
       const unsigned byte = value.byte();
@@ -190,7 +196,7 @@ class JsonPrinter {
       const std::uint8_t which = value.byte();
       return which == 0 ? "null" : which == 1 ? "true" : "false";
     }
-    if (tag > real) refuse_message("a JSON value has an unknown type");
+    if (tag > real) throw_corrupt_log_message("a JSON value has an unknown type");
     const std::uint64_t bits = value.little_endian(tag <= uint16 ? 2 : tag <= uint32 ? 4 : 8);
     if (tag == int16) return std::to_string(static_cast<std::int16_t>(bits));
     if (tag == int32) return std::to_string(static_cast<std::int32_t>(bits));
@@ -208,21 +214,21 @@ class JsonPrinter {
   /// An opaque value is one of a column's types.
   void print_opaque(ByteReader& value) {
     const std::uint8_t number = value.byte();
-    const auto type = static_cast<LogType>(number);
-    ByteReader data(counted_bytes(value));
-    if (type == LogType::decimal) {
+    const auto type = static_cast<BinlogColumnType>(number);
+    ByteReader data(read_length_prefixed(value));
+    if (type == BinlogColumnType::decimal) {
       const unsigned precision = data.byte();
       const unsigned scale = data.byte();
       text_ += decimal_text(data.rest(), precision, scale);
-    } else if (type == LogType::date || type == LogType::old_datetime || type == LogType::old_timestamp ||
-               type == LogType::old_time) {
+    } else if (type == BinlogColumnType::date || type == BinlogColumnType::old_datetime ||
+               type == BinlogColumnType::old_timestamp || type == BinlogColumnType::old_time) {
       const std::uint64_t bits = data.little_endian(8);
       const bool is_negative = bits >> 63U != 0;
       const std::uint64_t packed = (is_negative ? 0 - bits : bits) >> 24U;
       const std::uint64_t micros = (is_negative ? 0 - bits : bits) & 0xFFFFFFU;
-      const std::string time =
-          type == LogType::old_time ? time_text(is_negative, packed, micros, 6) : datetime_text(packed, micros, 6);
-      print_string(type == LogType::date ? time.substr(0, 10) : time);
+      const std::string time = type == BinlogColumnType::old_time ? time_text(is_negative, packed, micros, 6)
+                                                                  : datetime_text(packed, micros, 6);
+      print_string(type == BinlogColumnType::date ? time.substr(0, 10) : time);
     } else {
       print_string("base64:type" + std::to_string(number) + ":" + base64_encode(data.rest()));
     }
@@ -265,22 +271,22 @@ class JsonPrinter {
 }  // namespace
 
 // A NOT NULL column that an INSERT has left out is empty, and SELECT shows it as null.
-void append_json(std::string& text, std::string_view document, JsonBlanks blanks) {
+void append_json(std::string& text, std::string_view document, JsonSpacing blanks) {
   if (document.empty()) return void(text += "null");
   JsonPrinter(text, document.size(), blanks)
       .print(static_cast<JsonTag>(document[0]), ByteReader(document.substr(1)), 0);
 }
 
-ColumnImage read_column_image(std::uint8_t type, ByteReader& metadata) {
-  using enum LogType;
-  ColumnImage image{static_cast<LogType>(type)};
-  const LogType is = image.type;
+ColumnLayout read_column_layout(std::uint8_t type, ByteReader& metadata) {
+  using enum BinlogColumnType;
+  ColumnLayout image{static_cast<BinlogColumnType>(type)};
+  const BinlogColumnType is = image.type;
   if (is == tiny || is == year || is == small || is == medium || is == date || is == integer || is == big) {
     image.size = is == big ? 8 : is == integer ? 4 : is == small ? 2 : is == tiny || is == year ? 1 : 3;
   } else if (is == single_float || is == double_float) {
     metadata.byte();
     image.size = is == single_float ? 4 : 8;
-  } else if (is == timestamp || is == datetime || is == LogType::time) {
+  } else if (is == timestamp || is == datetime || is == BinlogColumnType::time) {
     image.scale = std::min<unsigned>(metadata.byte(), 6);
     image.size = (is == datetime ? 5 : is == timestamp ? 4 : 3) + (image.scale + 1) / 2;
   } else if (is == decimal) {
@@ -299,87 +305,91 @@ ColumnImage read_column_image(std::uint8_t type, ByteReader& metadata) {
     const unsigned real = metadata.byte();
     const std::uint8_t length = metadata.byte();
     const bool is_text = (real | 0x30U) == static_cast<unsigned>(fixed_text);
-    image = is_text ? ColumnImage{is, (real & 0x30U) == 0x30U ? 1U : 2U, true}
-                    : ColumnImage{static_cast<LogType>(real), length};
-    if (!is_text && image.type != enumeration && image.type != set) refuse_message("a CHAR is of an unknown kind");
+    image = is_text ? ColumnLayout{is, (real & 0x30U) == 0x30U ? 1U : 2U, true}
+                    : ColumnLayout{static_cast<BinlogColumnType>(real), length};
+    if (!is_text && image.type != enumeration && image.type != set)
+      throw_corrupt_log_message("a CHAR is of an unknown kind");
   } else if (is == old_time || is == old_datetime || is == old_timestamp) {
-    refuse_message("a time column has the format of MySQL 5.5; renew it with ALTER TABLE … FORCE");
+    throw_corrupt_log_message("a time column has the format of MySQL 5.5; renew it with ALTER TABLE … FORCE");
   } else {
-    refuse_message("a column has the unknown type " + std::to_string(type));
+    throw_corrupt_log_message("a column has the unknown type " + std::to_string(type));
   }
   return image;
 }
 
-ValueFormat::ValueFormat(ColumnImage image, std::string declared, JsonBlanks blanks)
-    : image_(image), declared_(std::move(declared)), blanks_(blanks), labels_(labels_of(declared_)) {
-  std::string_view rest = declared_;
+ColumnValueFormatter::ColumnValueFormatter(ColumnLayout image, std::string declared, JsonSpacing blanks)
+    : layout_(image),
+      declared_type_(std::move(declared)),
+      json_spacing_(blanks),
+      enum_labels_(parse_enum_labels(declared_type_)) {
+  std::string_view rest = declared_type_;
   detail::cut_word(rest, '(');
   std::string_view numbers = detail::cut_word(rest, ')');
-  width_ = detail::parse_number<std::uint8_t>(detail::cut_word(numbers, ',')).value_or(0);
-  if (image_.type == LogType::single_float || image_.type == LogType::double_float) {
-    image_.precision = numbers.empty() ? 0 : 1;  // FLOAT(M,D) is shown with D digits behind its point.
-    image_.scale = detail::parse_number<std::uint8_t>(numbers).value_or(0);
+  declared_width_ = detail::parse_number<std::uint8_t>(detail::cut_word(numbers, ',')).value_or(0);
+  if (layout_.type == BinlogColumnType::single_float || layout_.type == BinlogColumnType::double_float) {
+    layout_.precision = numbers.empty() ? 0 : 1;  // FLOAT(M,D) is shown with D digits behind its point.
+    layout_.scale = detail::parse_number<std::uint8_t>(numbers).value_or(0);
   }
 }
 
-std::string ValueFormat::number_text(std::string_view raw) const {
-  if (image_.type == LogType::decimal) return decimal_text(raw, image_.precision, image_.scale);
+std::string ColumnValueFormatter::number_text(std::string_view raw) const {
+  if (layout_.type == BinlogColumnType::decimal) return decimal_text(raw, layout_.precision, layout_.scale);
   const std::uint64_t bits = ByteReader(raw).little_endian(raw.size());
-  if (image_.type == LogType::single_float || image_.type == LogType::double_float) {
-    const bool is_single = image_.type == LogType::single_float;
+  if (layout_.type == BinlogColumnType::single_float || layout_.type == BinlogColumnType::double_float) {
+    const bool is_single = layout_.type == BinlogColumnType::single_float;
     const double number =
         is_single ? std::bit_cast<float>(static_cast<std::uint32_t>(bits)) : std::bit_cast<double>(bits);
-    if (image_.precision != 0) return format_double(number, std::chars_format::fixed, static_cast<int>(image_.scale));
-    return is_single ? without_short_exponent(format_double(number, std::chars_format::scientific, 5))
+    if (layout_.precision != 0) return format_double(number, std::chars_format::fixed, static_cast<int>(layout_.scale));
+    return is_single ? in_mysql_float_notation(format_double(number, std::chars_format::scientific, 5))
                      : double_text(number);
   }
-  if (declared_.find("unsigned") != std::string::npos)
-    return padded_number(bits, declared_.ends_with("zerofill") ? width_ : 0);
+  if (declared_type_.find("unsigned") != std::string::npos)
+    return zero_padded_number(bits, declared_type_.ends_with("zerofill") ? declared_width_ : 0);
   const std::size_t unused = 64 - 8 * raw.size();
   return std::to_string(static_cast<std::int64_t>(bits << unused) >> unused);
 }
 
-std::string ValueFormat::label_text(std::uint64_t number) const {
-  if (image_.type == LogType::enumeration)
-    return number == 0                ? ""
-           : number <= labels_.size() ? labels_[static_cast<std::size_t>(number - 1)]
-                                      : std::to_string(number);
+std::string ColumnValueFormatter::enum_or_set_text(std::uint64_t number) const {
+  if (layout_.type == BinlogColumnType::enumeration)
+    return number == 0                     ? ""
+           : number <= enum_labels_.size() ? enum_labels_[static_cast<std::size_t>(number - 1)]
+                                           : std::to_string(number);
   std::string text;
-  for (std::size_t at = 0; at < labels_.size() && number != 0; ++at, number >>= 1U)
-    if ((number & 1U) != 0) text += labels_[at] + (number == 1 ? "" : ",");
+  for (std::size_t at = 0; at < enum_labels_.size() && number != 0; ++at, number >>= 1U)
+    if ((number & 1U) != 0) text += enum_labels_[at] + (number == 1 ? "" : ",");
   return text;
 }
 
 // The log omits the trailing zero bytes of a BINARY value. MariaDB stores UUID, INET4 and INET6 values as BINARY.
-std::string_view ValueFormat::padded_text(std::string_view raw) {
-  const bool is_address = declared_.starts_with("inet");
-  if (!declared_.starts_with("binary") && declared_ != "uuid" && !is_address) return raw;
+std::string_view ColumnValueFormatter::fixed_length_value_text(std::string_view raw) {
+  const bool is_address = declared_type_.starts_with("inet");
+  if (!declared_type_.starts_with("binary") && declared_type_ != "uuid" && !is_address) return raw;
   text_ = raw;
-  text_.resize(std::max(raw.size(), declared_.starts_with("binary") ? width_ : 16));
-  if (declared_ == "uuid") return text_ = backends::uuid_text(text_);
+  text_.resize(std::max(raw.size(), declared_type_.starts_with("binary") ? declared_width_ : 16));
+  if (declared_type_ == "uuid") return text_ = backends::uuid_text(text_);
   if (!is_address) return text_;
   std::array<char, INET6_ADDRSTRLEN> address{};
-  (void)::inet_ntop(declared_ == "inet4" ? AF_INET : AF_INET6, text_.data(), address.data(), address.size());
+  (void)::inet_ntop(declared_type_ == "inet4" ? AF_INET : AF_INET6, text_.data(), address.data(), address.size());
   return text_ = address.data();
 }
 
-std::string_view ValueFormat::text(std::string_view raw) {
-  using enum LogType;
-  const LogType is = image_.type;
+std::string_view ColumnValueFormatter::text(std::string_view raw) {
+  using enum BinlogColumnType;
+  const BinlogColumnType is = layout_.type;
   if (is == varchar || is == blob || is == geometry || is == vector) return raw;
-  if (is == fixed_text) return padded_text(raw);
+  if (is == fixed_text) return fixed_length_value_text(raw);
   if (is == compressed_blob || is == compressed_varchar) return text_ = uncompressed_column(raw);
-  if (is == timestamp || is == datetime || is == LogType::time) return text_ = temporal_text(raw, image_);
+  if (is == timestamp || is == datetime || is == BinlogColumnType::time) return text_ = temporal_text(raw, layout_);
   if (is == bit) return text_ = std::to_string(ByteReader(raw).big_endian(raw.size()));
   if (is == json) {
     text_.clear();
-    append_json(text_, raw, blanks_);
+    append_json(text_, raw, json_spacing_);
     return text_;
   }
   if (is != enumeration && is != set && is != year && is != date) return text_ = number_text(raw);
   const std::uint64_t number = ByteReader(raw).little_endian(raw.size());
   if (is == date) return text_ = day_text(number >> 9U, number >> 5U & 15U, number & 31U);
-  return text_ = is == year ? padded_number(number == 0 ? 0 : 1900 + number, 4) : label_text(number);
+  return text_ = is == year ? zero_padded_number(number == 0 ? 0 : 1900 + number, 4) : enum_or_set_text(number);
 }
 
 }  // namespace waybill::mysql

@@ -10,7 +10,7 @@ namespace waybill::mysql {
 using logs::ByteReader;
 
 /// The types that a binary log names. The numbers are the server's.
-enum class LogType : std::uint8_t {
+enum class BinlogColumnType : std::uint8_t {
   tiny = 1,
   small = 2,
   integer = 3,
@@ -41,43 +41,43 @@ enum class LogType : std::uint8_t {
 };
 
 /// How a column's values lie in a row image.
-struct ColumnImage {
-  LogType type{};
-  std::size_t size{0};  ///< The bytes of a value, or with `has_length` of the length before it.
-  bool has_length{false};
+struct ColumnLayout {
+  BinlogColumnType type{};
+  std::size_t size{0};  ///< The bytes of a value, or with `has_length_prefix` of the length before it.
+  bool has_length_prefix{false};
   unsigned precision{0};  ///< The digits of a DECIMAL.
   unsigned scale{0};      ///< The digits behind the point of a DECIMAL or a time.
 };
 
 /// Reads a column's metadata from those of a table map.
-[[nodiscard]] ColumnImage read_column_image(std::uint8_t type, ByteReader& metadata);
+[[nodiscard]] ColumnLayout read_column_layout(std::uint8_t type, ByteReader& metadata);
 
 /// Debezium leaves out the blanks that SELECT puts behind the commas and colons of JSON.
-enum class JsonBlanks { as_select, none };
+enum class JsonSpacing { like_select_output, none };
 
 /// Shows the values of one column. Texts stay in their character set, and a TIMESTAMP is in UTC.
-class ValueFormat {
+class ColumnValueFormatter {
  public:
   /// `declared` is the type as information_schema has it. It may be empty.
-  ValueFormat(ColumnImage image, std::string declared, JsonBlanks blanks);
+  ColumnValueFormatter(ColumnLayout image, std::string declared, JsonSpacing blanks);
 
   /// The result is `raw` or lies in this object, until the next call.
   [[nodiscard]] std::string_view text(std::string_view raw);
 
  private:
   [[nodiscard]] std::string number_text(std::string_view raw) const;
-  [[nodiscard]] std::string label_text(std::uint64_t number) const;
-  [[nodiscard]] std::string_view padded_text(std::string_view raw);
+  [[nodiscard]] std::string enum_or_set_text(std::uint64_t number) const;
+  [[nodiscard]] std::string_view fixed_length_value_text(std::string_view raw);
 
-  ColumnImage image_;
-  std::string declared_;
-  JsonBlanks blanks_;
-  std::size_t width_{0};  ///< The first number in the declared type's parentheses.
-  std::vector<std::string> labels_;
+  ColumnLayout layout_;
+  std::string declared_type_;
+  JsonSpacing json_spacing_;
+  std::size_t declared_width_{0};  ///< The first number in the declared type's parentheses.
+  std::vector<std::string> enum_labels_;
   std::string text_;
 };
 
 /// Appends a value of MySQL's binary JSON as text.
-void append_json(std::string& text, std::string_view document, JsonBlanks blanks);
+void append_json(std::string& text, std::string_view document, JsonSpacing blanks);
 
 }  // namespace waybill::mysql

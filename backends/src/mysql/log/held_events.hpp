@@ -12,19 +12,19 @@
 
 namespace waybill::mysql {
 
-/// A queue that is first written and then read. Beyond kMostInMemory, its contents go to a temporary file, so that a
-/// transaction of any size can be held. Throws StorageError.
-class HeldEvents {
+/// A queue that is first written and then read. Beyond kMaxBytesInMemory, its contents go to a temporary file, so that
+/// a transaction of any size can be held. Throws StorageError.
+class TransactionEventBuffer {
  public:
-  static constexpr std::size_t kMostInMemory = std::size_t{512} << 10U;
+  static constexpr std::size_t kMaxBytesInMemory = std::size_t{512} << 10U;
 
   [[nodiscard]] std::uint64_t size() const noexcept { return spilled_bytes_ + memory_buffer_.size(); }
 
   void add(std::string_view event) {
-    if (memory_buffer_.size() >= kMostInMemory) {
+    if (memory_buffer_.size() >= kMaxBytesInMemory) {
       if (!file_) file_.reset(detail::open_temporary_stream());
-      require(file_ && seek(spilled_bytes_) &&
-              std::fwrite(memory_buffer_.data(), memory_buffer_.size(), 1, file_.get()) == 1);
+      require_file_io_succeeded(file_ && seek(spilled_bytes_) &&
+                                std::fwrite(memory_buffer_.data(), memory_buffer_.size(), 1, file_.get()) == 1);
       spilled_bytes_ += memory_buffer_.size();
       memory_buffer_.clear();
     }
@@ -40,7 +40,8 @@ class HeldEvents {
 
   /// The event is valid until the next call. At the end it returns nullopt, and the object is empty again.
   [[nodiscard]] std::optional<std::string_view> next() {
-    if (read_offset_ < size()) return bytes(static_cast<std::size_t>(ByteReader(bytes(4)).little_endian(4)));
+    if (read_offset_ < size())
+      return read_next_bytes(static_cast<std::size_t>(ByteReader(read_next_bytes(4)).little_endian(4)));
     *this = {};
     return std::nullopt;
   }
@@ -50,7 +51,7 @@ class HeldEvents {
     void operator()(std::FILE* file) const noexcept { (void)std::fclose(file); }
   };
 
-  static void require(bool has_worked) {
+  static void require_file_io_succeeded(bool has_worked) {
     if (!has_worked)
       throw StorageError(ErrorCode::full, "a large transaction with XA or savepoints needs room for a file in " +
                                               detail::temporary_folder());
@@ -59,12 +60,13 @@ class HeldEvents {
     return ::fseeko(file_.get(), static_cast<off_t>(offset), SEEK_SET) == 0;
   }
 
-  std::string_view bytes(std::size_t count) {
+  std::string_view read_next_bytes(std::size_t count) {
     const std::uint64_t from = std::exchange(read_offset_, read_offset_ + count);
     if (from >= spilled_bytes_)
       return std::string_view(memory_buffer_).substr(static_cast<std::size_t>(from - spilled_bytes_), count);
     file_read_buffer_.resize(count);
-    require((from > 0 || seek(0)) && std::fread(file_read_buffer_.data(), count, 1, file_.get()) == 1);
+    require_file_io_succeeded((from > 0 || seek(0)) &&
+                              std::fread(file_read_buffer_.data(), count, 1, file_.get()) == 1);
     return file_read_buffer_;
   }
 

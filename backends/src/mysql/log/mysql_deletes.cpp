@@ -13,24 +13,26 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::size_t kMostDeletions = 250'000;
+constexpr std::size_t kMaxRememberedDeletions = 250'000;
 
 std::uint64_t hash_of_row(const std::string& table, const std::string& key) { return detail::fnv1a(table + ' ' + key); }
 
 }  // namespace
 
-void MysqlReader::take_deletes(EventType type, std::string_view body, Timestamp time) {
-  Decoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
+void MysqlReader::on_deleted_rows(EventType type, std::string_view body, Timestamp time) {
+  RowDecoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
   if (!position_.suspended.contains(decoder.name))
-    note_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.images}, time, false);
+    record_cancelling_deletes(tables_.at(decoder.name), decoder, {type, body, decoder.images}, time, false);
 }
 
 // Records the deletions that cancel an event. The log has each row as it was when it was deleted. A row that is deleted
 // after its due time is only being cleaned up, unless its status had already cancelled it. A session whose
 // binlog_row_image is not FULL logs only the key, so all its deletions count.
-void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImages rows, Timestamp time, bool is_ahead) {
+void MysqlReader::record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
+                                            bool is_ahead) {
   bool is_whole = true;
-  for (std::size_t at = 0; at < decoder.images.size(); ++at) is_whole = is_whole && (rows.has(at) || !table.needs(at));
+  for (std::size_t at = 0; at < decoder.images.size(); ++at)
+    is_whole = is_whole && (rows.has(at) || !table.needs_column(at));
   for (std::vector<logs::Value> values; rows.next(values);) {
     if (is_whole && !table.may_be_delayed(values)) continue;
     decoder.decode(table, values);
@@ -38,7 +40,7 @@ void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImage
     const bool is_early = !is_whole || row.due > time;
     if (!is_early && table.is_event(values)) continue;
     const std::uint64_t hash = hash_of_row(table.name(), table.key_as_words(values));
-    if (!is_ahead || deletion_times_.size() <= kMostDeletions || sought_rows_.contains(hash))
+    if (!is_ahead || deletion_times_.size() <= kMaxRememberedDeletions || missing_row_hashes_.contains(hash))
       deletion_times_[hash] = std::max(deletion_times_[hash], time);
     row.is_numbered_by_key = row.is_numbered_by_key || !is_whole;
     if (is_early && !is_ahead) add_deleted_row(table, values, row);
@@ -46,10 +48,10 @@ void MysqlReader::note_deletes(logs::LogTable& table, Decoder& decoder, RowImage
 }
 
 // This runs between two batches, so each forgotten deletion has either been used already or can be read again.
-void MysqlReader::forget_deletes_if_many() {
-  if (deletion_times_.size() <= kMostDeletions) return;
+void MysqlReader::trim_deletion_times() {
+  if (deletion_times_.size() <= kMaxRememberedDeletions) return;
   deletion_times_.clear();
-  deletes_read_to_.reset();
+  deletes_scanned_up_to_.reset();
 }
 
 // A key may have been used before, so only a deletion since the row was written counts.
@@ -60,18 +62,18 @@ std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResul
            found->second >= std::chrono::floor<std::chrono::seconds>(row.recorded.written);
   };
   if (has_new && !std::ranges::all_of(missing, is_deleted)) {
-    sought_rows_.clear();
-    for (const logs::RowLookupResult& row : missing) sought_rows_.insert(hash_of_row(row.table, row.key));
-    BinlogStart from = reached();
-    const auto order = [](const BinlogPlace& one) { return std::tuple(one.file.size(), one.file, one.offset); };
-    if (deletes_read_to_ && from.by_file && order(*deletes_read_to_) > order(from.place))
-      from.place = *deletes_read_to_;
+    missing_row_hashes_.clear();
+    for (const logs::RowLookupResult& row : missing) missing_row_hashes_.insert(hash_of_row(row.table, row.key));
+    BinlogStartPosition from = reached();
+    const auto order = [](const BinlogPosition& one) { return std::tuple(one.file.size(), one.file, one.offset); };
+    if (deletes_scanned_up_to_ && from.by_file && order(*deletes_scanned_up_to_) > order(from.place))
+      from.place = *deletes_scanned_up_to_;
     try {
       read_deletes_ahead(from);
     } catch (const ServerError& error) {
-      if (dump_end_of(error) == DumpEndReason::other) throw;
+      if (dump_end_reason_of(error) == DumpEndReason::other) throw;
       // Part of the log is gone. The main stream reports that gap when it gets there.
-      if (dump_end_of(error) == DumpEndReason::purged) read_deletes_ahead({history_.log_start()});
+      if (dump_end_reason_of(error) == DumpEndReason::purged) read_deletes_ahead({history_.log_start()});
     }
   }
   std::vector<bool> answers;
@@ -80,14 +82,14 @@ std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResul
 }
 
 // The main stream's tables must stay bound to the columns at its own place in the log, so this works on copies.
-void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
-  struct Ahead {
+void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
+  struct ReadAheadTable {
     logs::LogTable table;
-    Decoder decoder;
+    RowDecoder decoder;
   };
-  std::map<std::uint64_t, Ahead> by_id;
+  std::map<std::uint64_t, ReadAheadTable> by_id;
   Duration checked_at = steady_time();
-  const auto take_map = [&](const TableName& logged, std::string_view body, bool has_moved) {
+  const auto take_map = [&](const TableMapName& logged, std::string_view body, bool has_moved) {
     // The server ends the connection that has the lock if it is idle for long.
     if (steady_time() - checked_at > logs::kLockIdleLimit / 4) (void)server_.now(), checked_at = steady_time();
     if (const auto known = by_id.find(logged.id); known != by_id.end() && known->second.decoder.map == body) return;
@@ -103,19 +105,20 @@ void MysqlReader::read_deletes_ahead(const BinlogStart& from) {
       if (has_moved) shape.may_be_altered = shape.may_be_moved = true;
       // With the wrong columns, a key just matches no event. So the current ones are tried without scanning the log for
       // ALTERs.
-      std::vector<logs::Column> columns = columns_of(map, shape, table.facts(), {}, [] { return false; });
-      Decoder decoder = decoder_for(table, body, std::move(map), std::move(columns));
-      by_id.emplace(logged.id, Ahead{std::move(table), std::move(decoder)});
+      std::vector<logs::Column> columns = columns_for_table_map(map, shape, table.facts(), {}, [] { return false; });
+      RowDecoder decoder = decoder_for(table, body, std::move(map), std::move(columns));
+      by_id.emplace(logged.id, ReadAheadTable{std::move(table), std::move(decoder)});
     });
   };
-  const auto take_rows = [&](EventType type, std::string_view body, Timestamp time) {
+  const auto on_inserted_rows = [&](EventType type, std::string_view body, Timestamp time) {
     const auto found = by_id.find(ByteReader(body).little_endian(6));
     if (found == by_id.end()) return;
     auto& [table, decoder] = found->second;
-    note_deletes(table, decoder, {type, body, decoder.images}, time, true);
+    record_cancelling_deletes(table, decoder, {type, body, decoder.images}, time, true);
   };
-  deletes_read_to_ = history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, take_rows});
-  if (deletion_times_.size() > kMostDeletions) deletes_read_to_.reset();
+  deletes_scanned_up_to_ =
+      history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, on_inserted_rows});
+  if (deletion_times_.size() > kMaxRememberedDeletions) deletes_scanned_up_to_.reset();
 }
 
 }  // namespace waybill::mysql

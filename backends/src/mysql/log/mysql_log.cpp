@@ -7,7 +7,7 @@ namespace mysql {
 namespace {
 
 /// Returns a place in a form that seek_log() takes, and for GTIDs also the file.
-std::string place_in_words(const BinlogPlace& place) {
+std::string describe_binlog_position(const BinlogPosition& place) {
   const std::string in_file = place.file + ':' + std::to_string(place.offset);
   if (!place.has_gtids || place.gtids.text().empty()) return in_file;
   return place.gtids.text() + (place.offset == 0 ? "" : " (" + in_file + ")");
@@ -32,7 +32,7 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
 
   [[nodiscard]] std::vector<std::string> remove() const override {
     Connection connection(login_);
-    if (!BinlogServer(connection, options_).take_lock()) throw_removal_while_in_use();
+    if (!BinlogServer(connection, options_).try_take_slot_lock()) throw_removal_while_in_use();
     std::string place = logs::PositionRecord(connection, options_, log_server().record).forget();
     return place.empty() ? std::vector<std::string>{} : std::vector{std::move(place)};
   }
@@ -40,9 +40,9 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> describe(const std::string& position) const override {
     Connection connection(login_);
     logs::PositionRecord record(connection, options_, log_server().record);
-    auto facts = logs::position_facts(record, position,
-                                      [](const std::string& at) { return place_in_words(BinlogPlace::parse(at)); });
-    facts.emplace_back("end_of_log", place_in_words(BinlogServer(connection, options_).log_end()));
+    auto facts = logs::describe_position(
+        record, position, [](const std::string& at) { return describe_binlog_position(BinlogPosition::parse(at)); });
+    facts.emplace_back("end_of_log", describe_binlog_position(BinlogServer(connection, options_).log_end()));
     return facts;
   }
 
@@ -65,7 +65,7 @@ class MysqlLog final : public logs::ServerLog<MysqlReader, MysqlOptions> {
 }  // namespace mysql
 
 FactoryRegistry<IChangeLog>::Entry logs::mysql_log(const std::string& scheme) {
-  return log_entry<mysql::MysqlLog>(scheme, mysql_option_specs());
+  return log_registry_entry<mysql::MysqlLog>(scheme, mysql_option_specs());
 }
 
 }  // namespace waybill

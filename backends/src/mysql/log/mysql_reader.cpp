@@ -10,8 +10,8 @@
 namespace waybill::mysql {
 namespace {
 
-constexpr std::string_view kToUtf8 = "SELECT CONVERT(CONVERT(UNHEX(?) USING {charset}) USING utf8mb4)";
-constexpr std::string_view kLowerCase = "SELECT LOWER(CONVERT(? USING utf8mb4))";
+constexpr std::string_view kConvertToUtf8Sql = "SELECT CONVERT(CONVERT(UNHEX(?) USING {charset}) USING utf8mb4)";
+constexpr std::string_view kLowerCaseSql = "SELECT LOWER(CONVERT(? USING utf8mb4))";
 
 std::string charset_of(const logs::Column& column) {
   const std::string name = column.collation.substr(column.collation.rfind(' ') + 1);
@@ -43,16 +43,16 @@ constexpr logs::PositionRecord::Sql kRecordSql{
 const logs::LogReader::Server& log_server() {
   static constexpr logs::LogReader::Server kServer{
       {.utc_type = "timestamp",
-       .parameter_like = converted_parameter,
+       .typed_parameter_sql = converted_parameter,
        .holds_bytes = holds_bytes,
-       .own_schema = "SELECT DATABASE()",
-       .tables_like = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables "
-                      "WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_name LIKE ? AND "
-                      "table_schema NOT IN ('mysql', 'performance_schema', 'sys')",
+       .current_schema_query = "SELECT DATABASE()",
+       .tables_like_query = "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables "
+                            "WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_name LIKE ? AND "
+                            "table_schema NOT IN ('mysql', 'performance_schema', 'sys')",
        .schemas_are_databases = true,
        .sorts_nulls_first = true,
-       .awaiting_commit = " LOCK IN SHARE MODE",
-       .unless_locked = " FOR UPDATE SKIP LOCKED"},
+       .await_commit_clause = " LOCK IN SHARE MODE",
+       .skip_locked_clause = " FOR UPDATE SKIP LOCKED"},
       kRecordSql};
   return kServer;
 }
@@ -61,15 +61,15 @@ Utf8Converter::Utf8Converter(Statements& statements, const logs::Column& column)
     : statements_(&statements), charset_(charset_of(column)) {
   const bool has_labels = column.type.starts_with("enum") || column.type.starts_with("set");
   if (charset_.starts_with("utf8") || charset_ == "ascii" || has_labels) charset_.clear();
-  keeps_ascii_ = !charset_.starts_with("utf") && charset_ != "ucs2" && charset_ != "swe7";
+  is_ascii_compatible_ = !charset_.starts_with("utf") && charset_ != "ucs2" && charset_ != "swe7";
 }
 
 std::string_view Utf8Converter::utf8(std::string_view text) {
   const auto is_ascii = [](unsigned char c) { return c < 0x80; };
-  if (charset_.empty() || (keeps_ascii_ && std::all_of(text.begin(), text.end(), is_ascii))) return text;
+  if (charset_.empty() || (is_ascii_compatible_ && std::all_of(text.begin(), text.end(), is_ascii))) return text;
   const std::string digits = backends::hex_digits_of(text);
   const auto form = static_cast<std::size_t>(detail::fnv1a(charset_));
-  Statement& convert = statements_->get(kToUtf8, nullptr, {{"charset", charset_}}, form);
+  Statement& convert = statements_->get(kConvertToUtf8Sql, nullptr, {{"charset", charset_}}, form);
   return text_ = first_text(convert.add(digits)).value_or(std::string(text));
 }
 
@@ -78,7 +78,7 @@ FollowedTable MysqlReader::followed() {
   // With this setting the log has all names in lower case, also their letters beyond ASCII.
   const auto as_logged = [&](const std::string& name) {
     if (server_.variable("lower_case_table_names") != "1") return name;
-    return first_text(connection_->statements().get(kLowerCase).add(name)).value_or(name);
+    return first_text(connection_->statements().get(kLowerCaseSql).add(name)).value_or(name);
   };
   std::string_view pattern = tables_.pattern();
   FollowedTable table{.ignores_case = ignores_case, .is_pattern = !pattern.empty()};
@@ -92,9 +92,9 @@ FollowedTable MysqlReader::followed() {
     return !table.is(database, vacant);
   });
   table.renamed = position_.renamed;
-  table.strayed = position_.strayed;
-  table.others = tables_.listed_in("other_tables");
-  table.wants_deletes = tables_.any().has_delays();
+  table.stray_shards = position_.stray_shards;
+  table.others = tables_.patterns_in_option("other_tables");
+  table.wants_deletes = tables_.any_table().has_delays();
   return table;
 }
 
@@ -105,16 +105,18 @@ void MysqlReader::open_stream() {
   stream_.emplace(login_, start_.asked());
 }
 
-BinlogStart MysqlReader::reached() const { return parser_ ? BinlogStart{parser_->place(), start_.by_file} : start_; }
+BinlogStartPosition MysqlReader::reached() const {
+  return parser_ ? BinlogStartPosition{parser_->place(), start_.by_file} : start_;
+}
 
 bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
-  const DumpEndReason end = dump_end_of(error);
+  const DumpEndReason end = dump_end_reason_of(error);
   if (end != DumpEndReason::purged && end != DumpEndReason::anonymous) throw;
   (void)update_position();
-  const BinlogPlace place = reached().place;
+  const BinlogPosition place = reached().place;
   parser_.reset();
   stream_.reset();
-  forget_order_of_columns();
+  invalidate_column_order();
   if (end == DumpEndReason::anonymous) {
     start_ = {history_.skip_anonymous_transactions(place, followed())};
     open_stream();
@@ -127,13 +129,13 @@ bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } 
   return true;
 }
 
-std::string MysqlReader::name_of(const TableName& logged) const {
+std::string MysqlReader::name_of(const TableMapName& logged) const {
   return tables_.pattern().empty() ? "" : std::string(logged.database) + '.' + std::string(logged.table);
 }
 
-void MysqlReader::take_table_map(const TableName& logged, std::string_view body) {
+void MysqlReader::on_table_map(const TableMapName& logged, std::string_view body) {
   const std::string name = name_of(logged);
-  Decoder& decoder = decoders_[name];
+  RowDecoder& decoder = decoders_[name];
   decoder.name = name;
   // A table gets a new id whenever the server opens it again.
   if (decoders_by_table_id_.size() > 2 * decoders_.size() + 100)
@@ -146,16 +148,17 @@ void MysqlReader::take_table_map(const TableName& logged, std::string_view body)
     describe(logged, body, decoder);
   } catch (const StorageError& error) {
     const auto unverified = position_.unverified.find(name);
-    const bool must_be_followed = unverified == position_.unverified.end() || unverified->second == logs::kNamedInUrl ||
+    const bool must_be_followed = unverified == position_.unverified.end() ||
+                                  unverified->second == logs::kNeedsNoVerification ||
                                   tables_.is_listed_in("own_tables", name);
     if (error.code() != ErrorCode::schema || must_be_followed) throw;
-    suspend_table(name, logs::SuspensionReason::unfit);
+    suspend_table(name, logs::SuspensionReason::mapping_mismatch);
   }
 }
 
-void MysqlReader::describe(const TableName& logged, std::string_view body, Decoder& decoder) {
+void MysqlReader::describe(const TableMapName& logged, std::string_view body, RowDecoder& decoder) {
   const std::string name = decoder.name;
-  logs::LogTable& table = tables_.described(name);
+  logs::LogTable& table = tables_.reload_table(name);
   logs::TableShape& shape = position_.shapes[name];
   // A new table that has been dropped again is assumed to have the other tables' columns, if their types match the log.
   if (shape.columns.empty() && !shape.may_be_moved && position_.unverified.contains(name) && !tables_.has(name))
@@ -163,38 +166,41 @@ void MysqlReader::describe(const TableName& logged, std::string_view body, Decod
   TableMap map = read_table_map(ByteReader(body));
   FollowedTable alone = parser_->table();
   if (!name.empty()) alone = {std::string(logged.database), std::string(logged.table), alone.ignores_case};
-  const auto moves_later = [&] { return history_.moves_columns(reached(), alone); };
-  shape = {columns_of(map, shape, table.facts(), backends::split_at(options_.given.text("columns"), ","), moves_later)};
+  const auto moves_later = [&] { return history_.has_later_column_reorder(reached(), alone); };
+  shape = {columns_for_table_map(map, shape, table.facts(), backends::split_at(options_.given.text("columns"), ","),
+                                 moves_later)};
   decoder = decoder_for(table, body, std::move(map), shape.columns);
 }
 
 /// Also binds the table to these columns.
-MysqlReader::Decoder MysqlReader::decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
-                                              std::vector<logs::Column> columns) {
-  Decoder decoder{table.name(), std::string(body), std::move(map.images)};
-  const JsonBlanks blanks = options_.model.layout == "debezium" ? JsonBlanks::none : JsonBlanks::as_select;
+MysqlReader::RowDecoder MysqlReader::decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
+                                                 std::vector<logs::Column> columns) {
+  RowDecoder decoder{table.name(), std::string(body), std::move(map.images)};
+  const JsonSpacing blanks = options_.model.layout == "debezium" ? JsonSpacing::none : JsonSpacing::like_select_output;
   for (const logs::Column& column : columns) {
     decoder.formats.emplace_back(decoder.images[decoder.formats.size()], column.type, blanks);
-    decoder.recoders.emplace_back(connection_->statements(), column);
+    decoder.utf8_converters.emplace_back(connection_->statements(), column);
   }
   table.bind(std::move(columns));
   return decoder;
 }
 
-void MysqlReader::Decoder::decode(const logs::LogTable& table, std::vector<logs::Value>& values) {
+void MysqlReader::RowDecoder::decode(const logs::LogTable& table, std::vector<logs::Value>& values) {
   for (std::size_t at = 0; at < values.size(); ++at)
-    if (logs::Value& value = values[at]; value && table.needs(at)) value = recoders[at].utf8(formats[at].text(*value));
+    if (logs::Value& value = values[at]; value && table.needs_column(at))
+      value = utf8_converters[at].utf8(formats[at].text(*value));
 }
 
-void MysqlReader::take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) {
-  begin_rows(transaction, time);
-  Decoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
+void MysqlReader::on_inserted_rows(EventType type, std::string_view body, const std::string& transaction,
+                                   Timestamp time) {
+  set_current_transaction(transaction, time);
+  RowDecoder& decoder = *decoders_by_table_id_.at(ByteReader(body).little_endian(6));
   if (position_.suspended.contains(decoder.name)) return;
   logs::LogTable& table = tables_.at(decoder.name);
   RowImages rows(type, body, decoder.images);
   std::string flaw;
   for (std::size_t at = 0; at < decoder.images.size(); ++at)
-    if (table.needs(at) && !rows.has(at))
+    if (table.needs_column(at) && !rows.has(at))
       flaw = "the log lacks the column " + position_.shapes[decoder.name].columns[at].name +
              ", as its writer's binlog_row_image is not FULL";
   while (rows.next(values_)) {
@@ -210,10 +216,10 @@ void MysqlReader::require_table() {
   const std::string open = "DO (SELECT 1 FROM " + tables_.at("").quoted_name() + " LIMIT 0)";
   backends::tolerating({ErrorCode::schema, ErrorCode::denied},
                        [&] { connection_->statements().driver().execute(open, "read a table"); });
-  (void)tables_.described("");
+  (void)tables_.reload_table("");
 }
 
-void MysqlReader::take_statement(const Effect& effect, const std::string& transaction, Timestamp time) {
+void MysqlReader::on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) {
   const auto is_suspended = [&](const std::string& name) { return position_.suspended.contains(name); };
   if (effect.kind == StatementEffect::inserts && !effect.tables.empty() &&
       std::ranges::all_of(effect.tables, is_suspended))
@@ -221,20 +227,20 @@ void MysqlReader::take_statement(const Effect& effect, const std::string& transa
   if (effect.kind == StatementEffect::inserts)
     return report_loss("the log lacks the rows of " + transaction + ", as when a session's binlog_format is not ROW");
   const bool is_single = tables_.pattern().empty();
-  if (is_single && effect.may_move_columns()) require_table();
+  if (is_single && effect.may_reorder_columns()) require_table();
   for (const std::string& name : is_single ? std::vector<std::string>{""} : effect.tables) {
     logs::TableShape& shape = position_.shapes[name];
     shape.may_be_altered = true;
-    shape.may_be_moved = shape.may_be_moved || effect.may_move_columns();
+    shape.may_be_moved = shape.may_be_moved || effect.may_reorder_columns();
     if (!is_single && effect.kind == StatementEffect::replaces)
       position_.shapes.erase(name), decoders_[name].map.clear();
-    if (effect.kind == StatementEffect::empties) note_truncation(name, time);
+    if (effect.kind == StatementEffect::truncates) handle_truncation(name, time);
   }
-  if (effect.kind == StatementEffect::replaces) renumber(time);
+  if (effect.kind == StatementEffect::replaces) start_new_key_generation(time);
   if (effect.kind != StatementEffect::alters) position_.last_reset_transaction = transaction;
 }
 
-void MysqlReader::take_name_change(const FollowedTable::Change& change) {
+void MysqlReader::on_table_name_change(const FollowedTable::Change& change) {
   const std::string& before = change.before;
   const std::string& after = change.after;
   if (change.got_rows_outside_pattern && !position_.suspended.contains(before)) report_stray_rows(after);
@@ -245,7 +251,7 @@ void MysqlReader::take_name_change(const FollowedTable::Change& change) {
   // An unrelated table was renamed into the pattern. The reader has skipped its earlier rows in the log, so it gets a
   // floor that keeps a later gap from sending them.
   backends::tolerating({ErrorCode::schema}, [&] { record_floor(after); });
-  if (position_.floors[after] != 0)
+  if (position_.skip_floors[after] != 0)
     warn("table " + after + " has been renamed into tables=" + tables_.pattern() +
          ", and the rows that it had before are not sent; `waybill consume URL --store STORE --seek table` sends the "
          "unfinished rows of all tables, and other_tables=" +
@@ -253,12 +259,12 @@ void MysqlReader::take_name_change(const FollowedTable::Change& change) {
 }
 
 // Tools such as checksums and heartbeats log statements all the time, so this is no loss by itself.
-void MysqlReader::take_opaque_write(const std::set<Action>& actions, const std::string& transaction) {
-  if (programs_.lead_to_insert(actions, parser_->table()))
+void MysqlReader::on_opaque_write(const std::set<WriteOrCall>& actions, const std::string& transaction) {
+  if (stored_programs_.may_cause_insert_into(actions, parser_->table()))
     return report_loss(
         "the log lacks the rows that " + transaction +
         " may have inserted through a trigger, a stored function or a view, as its session's binlog_format is not ROW");
-  if (std::exchange(has_warned_of_statements_, true)) return;
+  if (std::exchange(has_warned_of_statement_format_, true)) return;
   warn(transaction +
        " is logged as a statement; if such a session inserts events through a trigger, a stored function "
        "or a view, they are missed unless its binlog_format is ROW");
@@ -267,20 +273,20 @@ void MysqlReader::take_opaque_write(const std::set<Action>& actions, const std::
 // If the log expired with only the record's own write unread, the next start would report a gap. So the reader reads
 // past that write. That helps only if a store keeps the position, since the record can't point past its own write.
 bool MysqlReader::target_end_of_log() {
-  if (position_keeper_ == PositionKeeper::log || !keeps_record_) return false;
+  if (position_keeper_ == PositionKeeper::log || !can_write_position_record_) return false;
   parser_->set_target_end(server_.log_end());
   return true;
 }
 
 Timestamp MysqlReader::query_end_of_log() {
-  forget_deletes_if_many();
-  unread_files_ = server_.files_from(parser_ ? parser_->received().first : start_.place.file);
+  trim_deletion_times();
+  unread_files_ = server_.files_from(parser_ ? parser_->received_file_and_offset().first : start_.place.file);
   return server_.now();
 }
 
 LogLag MysqlReader::lag() const {
   if (!parser_) return {.is_behind = true};
-  const auto [file, offset] = parser_->received();
+  const auto [file, offset] = parser_->received_file_and_offset();
   std::uint64_t bytes = 0;
   for (const BinlogServer::File& one : unread_files_) {
     if (one.name == file) bytes += one.size - std::min<std::uint64_t>(one.size, offset);
@@ -293,7 +299,7 @@ bool MysqlReader::update_position() {
   position_.at = reached().place.text();
   if (!parser_) return false;
   position_.renamed = parser_->table().renamed;
-  position_.strayed = parser_->table().strayed;
+  position_.stray_shards = parser_->table().stray_shards;
   return parser_->has_caught_up();
 }
 

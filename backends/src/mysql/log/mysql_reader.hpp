@@ -21,7 +21,7 @@ class Utf8Converter {
  private:
   Statements* statements_;
   std::string charset_;  ///< The name is empty if the texts need no change.
-  bool keeps_ascii_{true};
+  bool is_ascii_compatible_{true};
   std::string text_;
 };
 
@@ -44,49 +44,50 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
 
  private:
   /// Decodes the rows of one table, for as long as its table map stays the same.
-  struct Decoder {
+  struct RowDecoder {
     std::string name{};  ///< The table's name in LogTables.
     std::string map{};   ///< The table map that the members below are made for.
-    std::vector<ColumnImage> images{};
-    std::vector<ValueFormat> formats{};
-    std::vector<Utf8Converter> recoders{};
+    std::vector<ColumnLayout> images{};
+    std::vector<ColumnValueFormatter> formats{};
+    std::vector<Utf8Converter> utf8_converters{};
 
     /// Turns the values that the table needs into those that SELECT shows.
     void decode(const logs::LogTable& table, std::vector<logs::Value>& values);
   };
 
-  void locate() override;
+  void locate_start_position() override;
   void follow_position();
-  void leave_other_history(const BinlogHistory::Fit& fit);
+  void recover_from_foreign_position(const BinlogHistory::PositionMatch& fit);
   void begin_at_end();
-  void forget_order_of_columns();
-  void record_members();
+  void invalidate_column_order();
+  void record_member_tables();
   void require_no_reader_on_other_node();
-  void renew_record();
+  void renew_position_record();
   void open_snapshot(std::unique_ptr<Connection> rows = nullptr);
-  void note_trouble();
+  void check_replication_problem();
   void check_server() override;
 
   void open_stream() override;
   bool advance(Duration wait) override;
   std::optional<std::string_view> next_event(Duration wait) override { return stream_->next(wait); }
-  void take_table_map(const TableName& name, std::string_view body) override;
-  void take_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
-  [[nodiscard]] std::string name_of(const TableName& logged) const;
-  void describe(const TableName& logged, std::string_view body, Decoder& decoder);
-  [[nodiscard]] Decoder decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
-                                    std::vector<logs::Column> columns);
+  void on_table_map(const TableMapName& name, std::string_view body) override;
+  void on_inserted_rows(EventType type, std::string_view body, const std::string& transaction, Timestamp time) override;
+  [[nodiscard]] std::string name_of(const TableMapName& logged) const;
+  void describe(const TableMapName& logged, std::string_view body, RowDecoder& decoder);
+  [[nodiscard]] RowDecoder decoder_for(logs::LogTable& table, std::string_view body, TableMap map,
+                                       std::vector<logs::Column> columns);
   void require_table();
-  void take_statement(const Effect& effect, const std::string& transaction, Timestamp time) override;
-  void take_opaque_write(const std::set<Action>& actions, const std::string& transaction) override;
-  void take_other_statement() override { programs_.forget(); }
-  void take_name_change(const FollowedTable::Change& change) override;
+  void on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) override;
+  void on_opaque_write(const std::set<WriteOrCall>& actions, const std::string& transaction) override;
+  void on_other_statement() override { stored_programs_.forget(); }
+  void on_table_name_change(const FollowedTable::Change& change) override;
 
-  void take_deletes(EventType type, std::string_view body, Timestamp time) override;
-  void note_deletes(logs::LogTable& table, Decoder& decoder, RowImages rows, Timestamp time, bool is_ahead);
-  void read_deletes_ahead(const BinlogStart& from);
+  void on_deleted_rows(EventType type, std::string_view body, Timestamp time) override;
+  void record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
+                                 bool is_ahead);
+  void read_deletes_ahead(const BinlogStartPosition& from);
   [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) override;
-  void forget_deletes_if_many();
+  void trim_deletion_times();
   [[nodiscard]] bool can_look_up() const override { return !is_replica_behind_position_; }
 
   [[nodiscard]] Timestamp server_now() override { return server_.now(); }
@@ -97,30 +98,30 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   [[nodiscard]] LogLag lag() const override;
   [[nodiscard]] Timestamp last_commit() const override { return parser_ ? parser_->last_commit() : Timestamp{}; }
   /// Returns the place that the parser has reached.
-  [[nodiscard]] BinlogStart reached() const;
+  [[nodiscard]] BinlogStartPosition reached() const;
   [[nodiscard]] FollowedTable followed();
 
   const MysqlOptions login_;
   BinlogServer server_;
   BinlogHistory history_{login_, server_};
-  StoredPrograms programs_{connection_->statements()};
-  const bool was_read_only_;
+  StoredPrograms stored_programs_{connection_->statements()};
+  const bool was_read_only_at_start_;
   bool is_replica_behind_position_{false};  ///< The server is a replica that lacks some of what was read.
-  bool has_warned_of_statements_{false};
-  BinlogStart start_;
+  bool has_warned_of_statement_format_{false};
+  BinlogStartPosition start_;
   std::optional<BinlogStream> stream_;
   std::optional<BinlogParser> parser_;
   /// The files that were not read to their end at the last query_end_of_log().
   std::vector<BinlogServer::File> unread_files_;
-  std::map<std::string, Decoder> decoders_;
-  std::map<std::uint64_t, Decoder*> decoders_by_table_id_;  ///< By the ids of the last table maps.
+  std::map<std::string, RowDecoder> decoders_;
+  std::map<std::uint64_t, RowDecoder*> decoders_by_table_id_;  ///< By the ids of the last table maps.
   std::vector<logs::Value> values_;
   /// When delayed rows were deleted, by the hashes of their tables and keys.
   std::unordered_map<std::uint64_t, Timestamp> deletion_times_;
-  std::optional<BinlogPlace>
-      deletes_read_to_;  ///< deletion_times_ has the deletions from the parser's place up to here.
-  std::unordered_set<std::uint64_t> sought_rows_;  ///< The rows for which the log is being read ahead.
-  Duration recorded_at_{steady_time()};
+  std::optional<BinlogPosition>
+      deletes_scanned_up_to_;  ///< deletion_times_ has the deletions from the parser's place up to here.
+  std::unordered_set<std::uint64_t> missing_row_hashes_;  ///< The rows for which the log is being read ahead.
+  Duration record_renewed_at_{steady_time()};
 };
 
 }  // namespace waybill::mysql

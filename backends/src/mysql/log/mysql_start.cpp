@@ -11,10 +11,10 @@ namespace waybill::mysql {
 namespace {
 
 /// A named lock holds on one node only. In a cluster with several primaries, the reader therefore rewrites its record
-/// regularly, and other readers stay away until the record is older than kLongestSilence.
-constexpr Duration kRenewEvery = std::chrono::seconds{5};
-constexpr Duration kLongestSilence = std::chrono::seconds{30};
-constexpr const char* kFormerPrimary =
+/// regularly, and other readers stay away until the record is older than kRecordExpiry.
+constexpr Duration kRecordRenewalInterval = std::chrono::seconds{5};
+constexpr Duration kRecordExpiry = std::chrono::seconds{30};
+constexpr const char* kFormerPrimaryReason =
     "it has nothing from the server that was followed last, so it may be a former primary";
 
 }  // namespace
@@ -24,18 +24,18 @@ MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, Po
     : LogReader(locked ? locked : std::make_shared<Connection>(login), options, keeper, log_server()),
       login_(std::move(login)),
       server_(static_cast<Connection&>(*connection_), options_),
-      was_read_only_(server_.is_read_only()) {
+      was_read_only_at_start_(server_.is_read_only()) {
   logs::require_no_error(server_.requirements());
-  if (server_.take_lock()) return;
+  if (server_.try_take_slot_lock()) return;
   // A relay of an earlier release takes only the first lock, so only its record shows that it follows this database.
   const std::optional<std::int64_t> foreign_holder = server_.foreign_holder();
-  if (!foreign_holder || !record_.read().value_or(logs::LogPosition{}).reader.empty()) throw_log_in_use();
+  if (!foreign_holder || !position_record_.read().value_or(logs::LogPosition{}).reader.empty()) throw_log_in_use();
   throw StorageError(ErrorCode::schema, "the lock of slot=" + options_.slot + " is held by connection " +
                                             std::to_string(*foreign_holder) +
                                             ", which is no relay of this database; give this source another slot=");
 }
 
-void MysqlReader::locate() {
+void MysqlReader::locate_start_position() {
   require_no_reader_on_other_node();
   bool begins_at_end = false;
   if (!feed_.seek.empty() && feed_.seek != "table") {
@@ -54,17 +54,17 @@ void MysqlReader::locate() {
   // Writing the record on a writable replica would give it a transaction that its primary lacks. A source with a
   // durable store can do without the record.
   const bool spares_replica =
-      position_keeper_ == PositionKeeper::caller && record_.is_in_database() && server_.is_replica();
+      position_keeper_ == PositionKeeper::caller && position_record_.is_in_database() && server_.is_replica();
   const std::string refusal = register_reader(spares_replica ? "the server is a replica" : "");
-  if (!refusal.empty() && position_keeper_ == PositionKeeper::log) refuse_without_record(refusal);
-  note_trouble();
-  record_members();
+  if (!refusal.empty() && position_keeper_ == PositionKeeper::log) throw_record_not_writable(refusal);
+  check_replication_problem();
+  record_member_tables();
   if (begins_at_end) return begin_at_end();
   if (needs_table_read()) open_snapshot();
 }
 
 // A position of an earlier release lists no members, but has the shapes of the tables that it followed.
-void MysqlReader::record_members() {
+void MysqlReader::record_member_tables() {
   if (tables_.pattern().empty()) return position_.members.clear();
   if (!position_.members.empty()) return;
   const bool has_shapes = position_.listed == Timestamp{} && feed_.seek.empty() && !position_.shapes.empty();
@@ -76,49 +76,51 @@ void MysqlReader::record_members() {
 
 void MysqlReader::require_no_reader_on_other_node() {
   if (server_.has_other_primaries() && recorded_position_ && !recorded_position_->reader.empty() &&
-      recorded_position_->reader != feed_.reader && SystemClock{}.now() - recorded_position_->written < kLongestSilence)
+      recorded_position_->reader != feed_.reader && SystemClock{}.now() - recorded_position_->written < kRecordExpiry)
     throw_log_in_use();
 }
 
 /// Clears `position_.at` if the reader is to begin at the end of the log.
 void MysqlReader::follow_position() {
-  const BinlogHistory::Fit fit = history_.fit(position_);
-  if (!fit.mismatch_reason.empty()) return leave_other_history(fit);
-  if (fit.lacks_followed_servers_transactions && !was_read_only_ && !feed_.adopts) refuse_other_server(kFormerPrimary);
+  const BinlogHistory::PositionMatch fit = history_.fit(position_);
+  if (!fit.mismatch_reason.empty()) return recover_from_foreign_position(fit);
+  if (fit.lacks_last_primarys_gtids && !was_read_only_at_start_ && !feed_.adopts)
+    refuse_other_server(kFormerPrimaryReason);
   start_ = fit.start;
-  is_replica_behind_position_ = fit.lacks_commits && was_read_only_;
+  is_replica_behind_position_ = fit.lacks_commits && was_read_only_at_start_;
   if (!fit.lacks_commits || is_replica_behind_position_) return;
-  note_divergence();
+  handle_lost_commits();
   warn("the database has lost commits that were read, as by a restore or a failover");
 }
 
 // Handles a position that does not belong to this server's log. A record that was restored with the database does
 // belong to it, so nothing is missed from there. Without such a record, the gap is filled from the table.
-void MysqlReader::leave_other_history(const BinlogHistory::Fit& fit) {
+void MysqlReader::recover_from_foreign_position(const BinlogHistory::PositionMatch& fit) {
   if (!fit.is_same_server && !is_same_database()) refuse_other_server(fit.mismatch_reason);
   // MariaDB's GTIDs do not reveal a former primary. But its record still names it, from the time when it was followed.
   if (!fit.is_same_server && !feed_.adopts && recorded_position_ && !recorded_position_->node.empty() &&
       recorded_position_->node == server_.node())
-    refuse_other_server(kFormerPrimary);
-  if (recorded_position_ && !recorded_position_->at.empty() && !is_from_record_)
-    if (const BinlogHistory::Fit earlier = history_.fit(*recorded_position_); earlier.mismatch_reason.empty()) {
+    refuse_other_server(kFormerPrimaryReason);
+  if (recorded_position_ && !recorded_position_->at.empty() && !is_position_from_record_)
+    if (const BinlogHistory::PositionMatch earlier = history_.fit(*recorded_position_);
+        earlier.mismatch_reason.empty()) {
       position_ = *recorded_position_;
       start_ = earlier.start;
-      note_divergence();
+      handle_lost_commits();
       return warn(
           "the database has lost commits that were read, as by a restore or a failover; the source goes on "
           "from the position that the database has recorded");
     }
-  note_divergence();
+  handle_lost_commits();
   recover_from_gap("the position does not fit the server: " + fit.mismatch_reason);
-  const std::optional<BinlogPlace> unread =
+  const std::optional<BinlogPosition> unread =
       fit.is_same_server ? history_.first_file_after(fit.start.place) : std::nullopt;
   if (!unread) return position_.at.clear();
   start_ = {*unread};
-  forget_order_of_columns();
+  invalidate_column_order();
 }
 
-void MysqlReader::forget_order_of_columns() {
+void MysqlReader::invalidate_column_order() {
   for (auto& [name, shape] : position_.shapes) shape.may_be_altered = shape.may_be_moved = true;
 }
 
@@ -144,7 +146,7 @@ void MysqlReader::begin_at_end() {
       locker.emplace(login_).execute(
           "SET autocommit = 0, lock_wait_timeout = 1, innodb_lock_wait_timeout = 1, wait_timeout = 10");
       locker->execute(locks);
-      const BinlogPlace end = server_.log_end();
+      const BinlogPosition end = server_.log_end();
       open_snapshot(std::move(rows));
       locker->execute("UNLOCK TABLES");
       locker.reset();
@@ -180,30 +182,32 @@ void MysqlReader::open_snapshot(std::unique_ptr<Connection> rows) {
   read_table({std::move(rows), socket});
 }
 
-void MysqlReader::note_trouble() {
-  const std::optional<Finding> seen = server_.trouble(position_.transaction);
+void MysqlReader::check_replication_problem() {
+  const std::optional<Finding> seen = server_.replication_problem(position_.transaction);
   trouble_ = seen ? seen->detail + "; " + seen->advice : "";
 }
 
 void MysqlReader::check_server() {
   // The URL may lead to another server by now.
-  if (server_.is_read_only() != was_read_only_)
-    throw StorageError(ErrorCode::unavailable,
-                       std::string("the server has ") + (was_read_only_ ? "been promoted" : "become read-only"));
-  note_trouble();
+  if (server_.is_read_only() != was_read_only_at_start_)
+    throw StorageError(ErrorCode::unavailable, std::string("the server has ") +
+                                                   (was_read_only_at_start_ ? "been promoted" : "become read-only"));
+  check_replication_problem();
   if (is_replica_behind_position_) is_replica_behind_position_ = !server_.unexecuted_gtids(start_.place.gtids).empty();
-  renew_record();
+  renew_position_record();
 }
 
 void MysqlReader::renew() {
   LogReader::renew();
-  renew_record();
+  renew_position_record();
 }
 
-void MysqlReader::renew_record() {
-  if (!server_.has_other_primaries() || !recorded_position_ || steady_time() - recorded_at_ < kRenewEvery) return;
+void MysqlReader::renew_position_record() {
+  if (!server_.has_other_primaries() || !recorded_position_ ||
+      steady_time() - record_renewed_at_ < kRecordRenewalInterval)
+    return;
   write_position_record(*recorded_position_);
-  recorded_at_ = steady_time();
+  record_renewed_at_ = steady_time();
 }
 
 }  // namespace waybill::mysql

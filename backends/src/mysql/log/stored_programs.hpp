@@ -15,14 +15,14 @@ class StoredPrograms {
   explicit StoredPrograms(backends::Statements& statements) : statements_(statements) {}
 
   /// Returns whether an insert into the table follows from one of the actions, at any depth.
-  [[nodiscard]] bool lead_to_insert(std::set<Action> actions, const FollowedTable& table);
-  void forget() { consequences_.clear(); }
+  [[nodiscard]] bool may_cause_insert_into(std::set<WriteOrCall> actions, const FollowedTable& table);
+  void forget() { triggered_actions_cache_.clear(); }
 
  private:
-  [[nodiscard]] const std::set<Action>& consequences_of(const Action& action);
+  [[nodiscard]] const std::set<WriteOrCall>& triggered_actions_of(const WriteOrCall& action);
 
   backends::Statements& statements_;
-  std::map<Action, std::set<Action>> consequences_;
+  std::map<WriteOrCall, std::set<WriteOrCall>> triggered_actions_cache_;
 };
 
 }  // namespace waybill::mysql

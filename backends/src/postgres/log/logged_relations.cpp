@@ -10,7 +10,7 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::uint64_t kFirstUsersOid = 16384;
+constexpr std::uint64_t kFirstNormalObjectId = 16384;
 constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInTypes{{{16, "bool"},
                                                                                    {17, "bytea"},
                                                                                    {20, "bigint"},
@@ -30,7 +30,7 @@ constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInType
 // - a transaction id above all that this query sees;
 // - the transaction that attached a child which was a table of its own before, if that transaction may be unread;
 // - the server's time.
-constexpr std::string_view kFamilies = R"(
+constexpr std::string_view kTablesWithDescendantsSql = R"(
 WITH RECURSIVE /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
                  (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = ?), 2147483646)),
@@ -50,7 +50,7 @@ SELECT number, relid::bigint, is_root, logs_children, pg_snapshot_xmax(pg_curren
 FROM family ORDER BY is_root DESC)";
 // Returns a relation's unchanged columns: those that have not been altered since any unread row was written. The
 // catalogue row of the system column -1 tells when the relation was created.
-constexpr std::string_view kSettledColumns = R"(
+constexpr std::string_view kUnchangedColumnsSql = R"(
 WITH /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
                  (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = ?), 2147483646))
@@ -61,7 +61,7 @@ WHERE attrelid = ?::bigint::oid AND own.attnum > 0 AND created.attnum = -1
 // do VACUUM FULL and pg_repack, which remove nothing. The log tells these cases apart if the relation's truncations are
 // published, and the log has been read past the change. Returns each relation of a table that holds rows, with its file
 // and whether both conditions are met.
-constexpr std::string_view kFiles = R"(
+constexpr std::string_view kRelationFilesSql = R"(
 WITH RECURSIVE /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
                  (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = ?), 2147483646)),
@@ -69,24 +69,24 @@ family(oid) AS (SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOI
 SELECT oid::bigint, relfilenode::bigint, age(xmin) NOT BETWEEN 0 AND oldest AND EXISTS (
     SELECT FROM pg_publication WHERE pubname = ? AND pubtruncate AND NOT (pubviaroot AND relispartition))
 FROM pg_class, unread WHERE oid = ANY (ARRAY(TABLE family)) AND relkind = 'r')";
-constexpr std::string_view kOidOfTable = "SELECT to_regclass(?)::oid::bigint";
+constexpr std::string_view kTableOidSql = "SELECT to_regclass(?)::oid::bigint";
 // Counts the tables that may have had a child during a transaction. A table with a child has relhassubclass set, and
 // setting or clearing that flag rewrites its row in pg_class. So if the flag is clear and the row is older than the
 // transaction, the table had no child then.
-constexpr std::string_view kMayHaveHadChild = R"(
+constexpr std::string_view kMayHaveHadChildSql = R"(
 SELECT /* report */ count(*) FROM pg_class
 WHERE oid = ANY (string_to_array(?, ' ')::oid[]) AND relkind = 'r' AND age(xmin) BETWEEN 0 AND age(?::text::xid)
     AND xmin <> (SELECT xmin FROM pg_attribute WHERE attrelid = oid AND attnum = -1))";
 // Returns a row if the relation is a child, which tells whether it has become one after a transaction.
-constexpr std::string_view kJoinedSince = R"(
+constexpr std::string_view kAttachedSinceXidSql = R"(
 SELECT /* report */ age(xmin) BETWEEN 0 AND age(?::text::xid) - 1 FROM pg_inherits WHERE inhrelid = ?::bigint::oid)";
 // Tells whether a schema belongs to an extension. pg_repack makes its copies of tables in such a schema.
-constexpr std::string_view kIsSchemaOfExtension = R"(
+constexpr std::string_view kIsExtensionSchemaSql = R"(
 SELECT /* report */ count(*) FROM pg_namespace JOIN pg_depend ON classid = 'pg_namespace'::regclass AND objid = oid
 WHERE nspname = ? AND deptype = 'e')";
 // Returns the bounds of the partitions that were attached before a given transaction. A default partition's bounds
 // change with its siblings, so it and its descendants are left out.
-constexpr std::string_view kOlderPartitions = R"(
+constexpr std::string_view kOlderPartitionBoundsSql = R"(
 WITH RECURSIVE /* report */ older(oid) AS (
     SELECT unnest(string_to_array(?, ' ')::oid[])
     UNION SELECT inhrelid FROM older JOIN pg_inherits ON inhparent = oid
@@ -94,7 +94,7 @@ WITH RECURSIVE /* report */ older(oid) AS (
         AND inhrelid <> (SELECT partdefid FROM pg_partitioned_table WHERE partrelid = inhparent))
 SELECT pg_get_partition_constraintdef(oid) FROM older JOIN pg_class USING (oid)
 WHERE relkind = 'r' AND relispartition)";
-constexpr std::string_view kIsPartitionOf =
+constexpr std::string_view kIsPartitionOfSql =
     "SELECT count(*) FROM pg_partition_ancestors(?::bigint::oid) WHERE relid = ?::bigint::oid";
 
 std::int64_t as_bigint(std::uint64_t number) { return static_cast<std::int64_t>(number); }
@@ -104,7 +104,7 @@ std::vector<std::string> mapped_columns(const logs::LogTable& table, const Relat
   std::vector<std::string> names;
   for (const logs::Column& column : table.facts().columns) {
     const auto is_it = [&](const Relation::Column& one) { return one.name == column.name; };
-    if (table.uses(column.name) && std::ranges::any_of(relation.columns, is_it) == are_there)
+    if (table.uses_column(column.name) && std::ranges::any_of(relation.columns, is_it) == are_there)
       names.push_back(column.name);
   }
   return names;
@@ -113,8 +113,12 @@ std::vector<std::string> mapped_columns(const logs::LogTable& table, const Relat
 }  // namespace
 
 LoggedRelations::LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
-                                 logs::LogPosition& position, Reader reader)
-    : statements_(statements), options_(options), tables_(tables), position_(position), reader_(std::move(reader)) {}
+                                 logs::LogPosition& position, ReaderContext reader)
+    : statements_(statements),
+      options_(options),
+      tables_(tables),
+      position_(position),
+      reader_context_(std::move(reader)) {}
 
 // A single table is the relation that has last had its name: it is followed through a rename, until another one takes
 // its place. The server describes a relation again after each change, also after it was attached or detached.
@@ -123,7 +127,7 @@ void LoggedRelations::describe(Relation relation, const std::string& single) {
   if (tables_.pattern().empty() && relation.name == single && std::exchange(position_.table_oid, oid) != oid) {
     for (auto& one : described_relations_) one.second.is_classified = false;
     position_.last_bulk_removal =
-        std::max(position_.last_bulk_removal, kServerEpoch + Duration{reader_.transaction.time});
+        std::max(position_.last_bulk_removal, kServerEpoch + Duration{reader_context_.transaction.time});
   }
   DescribedRelation& known = described_relations_[oid];
   if (known.relation != relation || !known.followed || known.followed->has_unknown_parent)
@@ -132,10 +136,10 @@ void LoggedRelations::describe(Relation relation, const std::string& single) {
 
 void LoggedRelations::clear() {
   described_relations_.clear();
-  bound_columns_.clear();
+  bound_columns_by_table_.clear();
 }
 
-bool LoggedRelations::is_table(std::uint64_t oid) const {
+bool LoggedRelations::is_followed_table(std::uint64_t oid) const {
   if (tables_.pattern().empty()) return oid == position_.table_oid;
   const auto found = described_relations_.find(oid);
   return found != described_relations_.end() && !is_child(oid) && tables_.fits(found->second.relation.name);
@@ -143,9 +147,10 @@ bool LoggedRelations::is_table(std::uint64_t oid) const {
 
 // A relation is classified at its first row, not at its description, because the server also describes partitions whose
 // rows it then logs under the name of their root.
-const LoggedRelations::FollowedRelation* LoggedRelations::of_row(std::uint64_t oid) {
+const LoggedRelations::FollowedRelation* LoggedRelations::followed_relation_of(std::uint64_t oid) {
   const auto found = described_relations_.find(oid);
-  if (found == described_relations_.end()) logs::refuse_message("a row comes before the description of its table");
+  if (found == described_relations_.end())
+    logs::throw_corrupt_log_message("a row comes before the description of its table");
   DescribedRelation& one = found->second;
   if (!one.is_classified) {
     one.followed = classify(one.relation);
@@ -153,7 +158,8 @@ const LoggedRelations::FollowedRelation* LoggedRelations::of_row(std::uint64_t o
   }
   if (!one.followed) return nullptr;
   // The children of one table may have their columns in different orders.
-  if (std::vector<Relation::Column>& bound = bound_columns_[one.followed->name]; bound != one.relation.columns) {
+  if (std::vector<Relation::Column>& bound = bound_columns_by_table_[one.followed->name];
+      bound != one.relation.columns) {
     tables_.at(one.followed->name).bind(one.followed->columns);
     bound = one.relation.columns;
   }
@@ -163,8 +169,8 @@ const LoggedRelations::FollowedRelation* LoggedRelations::of_row(std::uint64_t o
 std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) {
   const std::uint64_t oid = relation.oid;
   const bool is_shard = !tables_.pattern().empty() && followed_table_oids_.contains(oid);
-  if (!is_child(oid) && !is_shard && !lacks_column(relation)) {
-    reader_.await_commit();
+  if (!is_child(oid) && !is_shard && !lacks_mapped_column(relation)) {
+    reader_context_.await_commit();
     refresh_children();
   }
   return is_child(oid) ? std::optional(children_.at(oid).table) : std::nullopt;
@@ -173,7 +179,7 @@ std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) 
 // A partition's own name may match the pattern too, so its parent is looked for first.
 std::optional<LoggedRelations::FollowedRelation> LoggedRelations::classify(const Relation& relation) {
   const bool is_single = tables_.pattern().empty();
-  if (is_single && is_table(relation.oid)) return follow(relation, "");
+  if (is_single && is_followed_table(relation.oid)) return make_followed_relation(relation, "");
   const auto is_suspended = [&](const std::string& name) {
     const auto found = position_.suspended.find(name);
     return found != position_.suspended.end() &&
@@ -181,73 +187,76 @@ std::optional<LoggedRelations::FollowedRelation> LoggedRelations::classify(const
   };
   if (const std::optional<std::string> parent = parent_of(relation)) {
     if (is_suspended(*parent)) return std::nullopt;
-    FollowedRelation followed = follow(relation, *parent);
+    FollowedRelation followed = make_followed_relation(relation, *parent);
     const auto attached = position_.attached.find(std::to_string(relation.oid));
     if (attached != position_.attached.end()) followed.attached = static_cast<std::uint32_t>(attached->second);
     return followed;
   }
   if (is_suspended(relation.name)) return std::nullopt;
-  if (followed_table_oids_.contains(relation.oid) && is_table(relation.oid)) return follow(relation, relation.name);
-  if (lacks_column(relation)) return std::nullopt;
+  if (followed_table_oids_.contains(relation.oid) && is_followed_table(relation.oid))
+    return make_followed_relation(relation, relation.name);
+  if (lacks_mapped_column(relation)) return std::nullopt;
   const bool is_answered = tables_.is_listed_in("own_tables", relation.name);
   const bool is_root =
-      first_integer(statements_.get(kIsPartitionOf).add(as_bigint(position_.table_oid), as_bigint(relation.oid))) != 0;
+      first_integer(statements_.get(kIsPartitionOfSql).add(as_bigint(position_.table_oid), as_bigint(relation.oid))) !=
+      0;
   if (!is_answered && !is_root && has_other_parent(relation)) return std::nullopt;
-  if (is_table(relation.oid)) return follow(relation, relation.name);
+  if (is_followed_table(relation.oid)) return make_followed_relation(relation, relation.name);
   if (!is_root && !may_have_been_child(relation)) return std::nullopt;
-  FollowedRelation followed = follow(relation, is_single ? "" : relation.name);
+  FollowedRelation followed = make_followed_relation(relation, is_single ? "" : relation.name);
   followed.has_unknown_parent = true;
   return followed;
 }
 
 // Returns whether the relation can't be a child, because it lacks a mapped column. A child has all columns of its
 // parent, but a column that was added or renamed after the rows were written proves nothing.
-bool LoggedRelations::lacks_column(const Relation& relation) {
-  const logs::LogTable& table = tables_.any();
+bool LoggedRelations::lacks_mapped_column(const Relation& relation) {
+  const logs::LogTable& table = tables_.any_table();
   if (mapped_columns(table, relation, true).empty()) return true;
   const std::vector<std::string> absent = mapped_columns(table, relation, false);
   if (absent.empty()) return false;
   const std::string name = table.quoted_name();
-  const auto oid = static_cast<std::uint64_t>(first_integer(statements_.get(kOidOfTable).add(name)).value_or(0));
-  return std::ranges::find_first_of(absent, settled_columns(oid)) != absent.end();
+  const auto oid = static_cast<std::uint64_t>(first_integer(statements_.get(kTableOidSql).add(name)).value_or(0));
+  return std::ranges::find_first_of(absent, unchanged_columns(oid)) != absent.end();
 }
 
 // The relation is no child of a followed table, so any parent that it has is an unrelated table. It could have been
 // attached to a followed table, filled, and moved to that parent, all while no source ran. But tools fill a table
 // before attaching it all the time, so that case gives only a warning.
 bool LoggedRelations::has_other_parent(const Relation& relation) {
-  const std::string xid = std::to_string(reader_.transaction.xid);
-  const auto is_late = first_integer(statements_.get(kJoinedSince).add(xid, as_bigint(relation.oid)));
+  const std::string xid = std::to_string(reader_context_.transaction.xid);
+  const auto is_late = first_integer(statements_.get(kAttachedSinceXidSql).add(xid, as_bigint(relation.oid)));
   if (is_late == 1 && may_log_rows_under_other_names_ && !tables_.is_listed_in("other_tables", relation.name))
-    reader_.warn("the rows of " + relation.name +
-                 " are passed over, since it has been attached to another table than '" + tables_.label() + "'");
+    reader_context_.warn("the rows of " + relation.name +
+                         " are passed over, since it has been attached to another table than '" + tables_.label() +
+                         "'");
   return is_late.has_value();
 }
 
 // Detaching a child rewrites the catalogue rows of all its inherited columns. So one unchanged column proves that the
 // relation has not been detached.
 bool LoggedRelations::may_have_been_child(const Relation& relation) {
-  const std::vector<std::string> shared = mapped_columns(tables_.any(), relation, true);
-  if (std::ranges::find_first_of(shared, settled_columns(relation.oid)) != shared.end()) return false;
+  const std::vector<std::string> shared = mapped_columns(tables_.any_table(), relation, true);
+  if (std::ranges::find_first_of(shared, unchanged_columns(relation.oid)) != shared.end()) return false;
   const std::string schema = relation.name.substr(0, relation.name.find('.'));
-  if (first_integer(statements_.get(kIsSchemaOfExtension).add(schema)) != 0) return false;
-  const std::string oids = roots();
-  const std::string xid = std::to_string(reader_.transaction.xid);
-  return may_log_rows_under_other_names_ || first_integer(statements_.get(kMayHaveHadChild).add(oids, xid)) != 0;
+  if (first_integer(statements_.get(kIsExtensionSchemaSql).add(schema)) != 0) return false;
+  const std::string oids = followed_table_oid_list();
+  const std::string xid = std::to_string(reader_context_.transaction.xid);
+  return may_log_rows_under_other_names_ || first_integer(statements_.get(kMayHaveHadChildSql).add(oids, xid)) != 0;
 }
 
 // Partitions do not overlap, so a row within the bounds of another partition can't have been in this one.
 bool LoggedRelations::fits_older_partition(const FollowedRelation& followed, std::span<const logs::Value> values) {
-  const std::string oids = roots();
-  const std::string xid = std::to_string(reader_.transaction.xid);
-  const std::vector<std::string> bounds = backends::texts_of(statements_.get(kOlderPartitions).add(oids, xid));
+  const std::string oids = followed_table_oid_list();
+  const std::string xid = std::to_string(reader_context_.transaction.xid);
+  const std::vector<std::string> bounds = backends::texts_of(statements_.get(kOlderPartitionBoundsSql).add(oids, xid));
   const logs::LogTable& table = tables_.at(followed.name);
   std::vector<std::string> columns;
   std::vector<std::optional<std::string>> parameters;
   for (std::size_t at = 0; at < values.size(); ++at) {
     const logs::Column* const column = table.facts().column(followed.columns[at].name);
     if (column == nullptr) continue;
-    columns.push_back(table.server().parameter_like(*column) + " AS " + dialect().quoted(column->name));
+    columns.push_back(table.server().typed_parameter_sql(*column) + " AS " + dialect().quoted(column->name));
     parameters.emplace_back(values[at]);
   }
   if (bounds.empty() || columns.empty()) return false;
@@ -277,18 +286,19 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupR
     if (!files.contains(row.table)) {
       const std::string name = tables_.at(row.table).quoted_name();
       Statement& query =
-          statements_.get(kFiles).add(as_bigint(position_.horizon), options_.slot, name, options_.publication);
+          statements_.get(kRelationFilesSql)
+              .add(as_bigint(position_.transaction_id_horizon), options_.slot, name, options_.publication);
       files[row.table] = backends::rows_of(query, [](const Statement& one) {
         return RelationFile{one.count(0), one.count(1), one.integer(2) != 0};
       });
       const auto member = position_.members.find(row.table);
-      is_same_table[row.table] = first_integer(statements_.get(kOidOfTable).add(name)) ==
+      is_same_table[row.table] = first_integer(statements_.get(kTableOidSql).add(name)) ==
                                  as_bigint(member == position_.members.end() ? position_.table_oid : member->second);
     }
     const bool is_undisturbed =
         position_.last_bulk_removal == Timestamp{} || position_.last_bulk_removal < row.recorded.written;
-    const auto moved = position_.rewritten.find(row.recorded.file);
-    std::string_view recorded = moved == position_.rewritten.end() ? row.recorded.file : moved->second;
+    const auto moved = position_.rewritten_relation_files.find(row.recorded.file);
+    std::string_view recorded = moved == position_.rewritten_relation_files.end() ? row.recorded.file : moved->second;
     const auto oid = detail::parse_number<std::uint64_t>(detail::cut_word(recorded, '.'));
     const auto number = detail::parse_number<std::uint64_t>(recorded);
     // The number of a relation's first file equals its OID.
@@ -303,18 +313,19 @@ std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupR
   return answers;
 }
 
-std::string LoggedRelations::roots() const {
+std::string LoggedRelations::followed_table_oid_list() const {
   std::string oids;
   for (const std::uint64_t oid : followed_table_oids_) oids += (oids.empty() ? "" : " ") + std::to_string(oid);
   return oids;
 }
 
-LoggedRelations::FollowedRelation LoggedRelations::follow(const Relation& relation, const std::string& name) {
+LoggedRelations::FollowedRelation LoggedRelations::make_followed_relation(const Relation& relation,
+                                                                          const std::string& name) {
   FollowedRelation followed{.name = name, .relation = relation.name};
-  const logs::LogTable& table = tables_.described(name);
-  bound_columns_.erase(name);
+  const logs::LogTable& table = tables_.reload_table(name);
+  bound_columns_by_table_.erase(name);
   for (const auto& [column, oid] : relation.columns) {
-    const logs::Column* now = oid >= kFirstUsersOid ? table.facts().column(column) : nullptr;
+    const logs::Column* now = oid >= kFirstNormalObjectId ? table.facts().column(column) : nullptr;
     std::string type = now != nullptr ? now->type : "text";
     for (const auto& [known, known_name] : kBuiltInTypes)
       if (known == oid) type = known_name;
@@ -324,23 +335,23 @@ LoggedRelations::FollowedRelation LoggedRelations::follow(const Relation& relati
   // omits.
   const std::vector<std::string> absent = mapped_columns(table, relation, false);
   if (absent.empty()) return followed;
-  if (const auto lost = std::ranges::find_first_of(absent, settled_columns(relation.oid)); lost != absent.end())
+  if (const auto lost = std::ranges::find_first_of(absent, unchanged_columns(relation.oid)); lost != absent.end())
     followed.flaw = "the log lacks the column " + *lost + ", as when the publication has a list of columns";
   return followed;
 }
 
-std::vector<std::string> LoggedRelations::settled_columns(std::uint64_t oid) {
-  return backends::texts_of(
-      statements_.get(kSettledColumns).add(as_bigint(position_.horizon), options_.slot, as_bigint(oid)));
+std::vector<std::string> LoggedRelations::unchanged_columns(std::uint64_t oid) {
+  return backends::texts_of(statements_.get(kUnchangedColumnsSql)
+                                .add(as_bigint(position_.transaction_id_horizon), options_.slot, as_bigint(oid)));
 }
 
 void LoggedRelations::refresh_children() {
   if (!std::exchange(has_loaded_saved_children_, true)) load_saved_children();
-  const std::vector<std::string> names = tables_.matching();
+  const std::vector<std::string> names = tables_.matching_table_names();
   std::vector<std::string> quoted;
   quoted.reserve(names.size());
   for (const std::string& name : names)
-    quoted.push_back(name.empty() ? tables_.any().quoted_name() : dialect().quoted_table(name));
+    quoted.push_back(name.empty() ? tables_.any_table().quoted_name() : dialect().quoted_table(name));
   const std::string list = backends::list_of(quoted, "\n");
   const std::int64_t single = tables_.pattern().empty() ? as_bigint(position_.table_oid) : 0;
   std::map<std::uint64_t, ChildRelation> now;
@@ -349,8 +360,9 @@ void LoggedRelations::refresh_children() {
   const auto attached_before = std::exchange(position_.attached, {});
   followed_table_oids_.clear();
   may_log_rows_under_other_names_ = false;
-  Statement& families = statements_.get(kFamilies);
-  for (const Query row(families.add(as_bigint(position_.horizon), options_.slot, options_.publication, list, single));
+  Statement& families = statements_.get(kTablesWithDescendantsSql);
+  for (const Query row(families.add(as_bigint(position_.transaction_id_horizon), options_.slot, options_.publication,
+                                    list, single));
        row->next();) {
     const std::uint64_t oid = row->count(1);
     if (row->integer(2) != 0) followed_table_oids_.insert(oid);
@@ -364,11 +376,13 @@ void LoggedRelations::refresh_children() {
   }
   for (const auto& [oid, child] : children_) {
     const bool has_left =
-        now.try_emplace(oid, ChildRelation{child.table, child.left_before != 0 ? child.left_before : unseen}).second;
-    if (has_left && child.left_before == 0) position_.last_bulk_removal = time;
+        now.try_emplace(oid,
+                        ChildRelation{child.table, child.detached_before_xid != 0 ? child.detached_before_xid : unseen})
+            .second;
+    if (has_left && child.detached_before_xid == 0) position_.last_bulk_removal = time;
   }
   children_ = std::move(now);
-  std::erase_if(position_.rewritten, [&](const auto& one) {
+  std::erase_if(position_.rewritten_relation_files, [&](const auto& one) {
     std::string_view file = one.second;
     const std::uint64_t oid = detail::parse_number<std::uint64_t>(detail::cut_word(file, '.')).value_or(0);
     return !followed_table_oids_.contains(oid) && !is_child(oid);
@@ -378,7 +392,7 @@ void LoggedRelations::refresh_children() {
 
 void LoggedRelations::forget_children_before_horizon() {
   const auto is_past = [&](const auto& one) {
-    return one.second.left_before != 0 && one.second.left_before <= position_.horizon;
+    return one.second.detached_before_xid != 0 && one.second.detached_before_xid <= position_.transaction_id_horizon;
   };
   for (const auto& one : children_)
     if (is_past(one) && described_relations_.contains(one.first))
@@ -388,7 +402,7 @@ void LoggedRelations::forget_children_before_horizon() {
 
 /// Returns the cluster and the followed table. The recorded OIDs are valid only while both stay the same.
 std::string LoggedRelations::saved_children_heading() const {
-  return position_.server.substr(0, position_.server.find(' ')) + logs::word_of(position_.table);
+  return position_.server.substr(0, position_.server.find(' ')) + logs::encode_word(position_.table);
 }
 
 // LogPosition::children consists of saved_children_heading(), and then each table's name followed by the OIDs of its
@@ -401,7 +415,7 @@ void LoggedRelations::load_saved_children() {
     if (const auto oid = detail::parse_number<std::uint64_t>(word))
       children_[*oid] = {table};
     else
-      table = logs::value_of_word(word).value_or("");
+      table = logs::decode_word(word).value_or("");
   }
 }
 
@@ -409,7 +423,7 @@ void LoggedRelations::save_children() {
   std::map<std::string, std::string> oids_by_table;
   for (const auto& [oid, child] : children_) oids_by_table[child.table] += ' ' + std::to_string(oid);
   position_.children = children_.empty() ? "" : saved_children_heading();
-  for (const auto& [table, oids] : oids_by_table) position_.children += ' ' + logs::word_of(table) + oids;
+  for (const auto& [table, oids] : oids_by_table) position_.children += ' ' + logs::encode_word(table) + oids;
 }
 
 }  // namespace waybill::postgres

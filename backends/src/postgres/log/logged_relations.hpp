@@ -33,8 +33,8 @@ class LoggedRelations {
   };
 
   /// What this class needs from the log's reader.
-  struct Reader {
-    const Begin& transaction;            ///< The transaction that is being read.
+  struct ReaderContext {
+    const BeginMessage& transaction;     ///< The transaction that is being read.
     std::function<void()> await_commit;  ///< Returns when that transaction is visible to queries.
     std::function<void(std::string)> warn;
   };
@@ -42,7 +42,7 @@ class LoggedRelations {
   /// The object keeps these members of the position up to date: `table_oid`, `children`, `attached`,
   /// `last_bulk_removal` and `rewritten`.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
-                  logs::LogPosition& position, Reader reader);
+                  logs::LogPosition& position, ReaderContext reader);
 
   /// Takes a Relation message. `single` is SCHEMA.TABLE of the followed table, unless there is a pattern.
   void describe(Relation relation, const std::string& single);
@@ -50,14 +50,14 @@ class LoggedRelations {
   void clear();
   /// Returns the followed table to which a row of this relation belongs, and binds that table to the relation's
   /// columns. Returns nullptr if the row is known to belong to another table.
-  [[nodiscard]] const FollowedRelation* of_row(std::uint64_t oid);
+  [[nodiscard]] const FollowedRelation* followed_relation_of(std::uint64_t oid);
   /// Returns the followed table whose child the relation is, at any depth.
   [[nodiscard]] std::optional<std::string> parent_of(const Relation& relation);
-  [[nodiscard]] bool is_table(std::uint64_t oid) const;
+  [[nodiscard]] bool is_followed_table(std::uint64_t oid) const;
   [[nodiscard]] bool is_child(std::uint64_t oid) const { return children_.contains(oid); }
   /// Returns whether the relation was a child of a followed table until recently.
   [[nodiscard]] bool was_partition(std::uint64_t oid) const {
-    return is_child(oid) && children_.at(oid).left_before != 0;
+    return is_child(oid) && children_.at(oid).detached_before_xid != 0;
   }
   /// Takes a row of a relation with an unknown parent. Returns whether it fits the bounds of a partition that was
   /// attached at that time, which proves that this relation was no partition of the table.
@@ -80,16 +80,16 @@ class LoggedRelations {
   struct ChildRelation {
     std::string table;
     /// It was detached or dropped by a transaction with a lower id. It is 0 for a current child.
-    std::uint64_t left_before{0};
+    std::uint64_t detached_before_xid{0};
   };
 
   [[nodiscard]] std::optional<FollowedRelation> classify(const Relation& relation);
   [[nodiscard]] bool has_other_parent(const Relation& relation);
   [[nodiscard]] bool may_have_been_child(const Relation& relation);
-  [[nodiscard]] bool lacks_column(const Relation& relation);
-  [[nodiscard]] std::string roots() const;
-  [[nodiscard]] FollowedRelation follow(const Relation& relation, const std::string& name);
-  [[nodiscard]] std::vector<std::string> settled_columns(std::uint64_t oid);
+  [[nodiscard]] bool lacks_mapped_column(const Relation& relation);
+  [[nodiscard]] std::string followed_table_oid_list() const;
+  [[nodiscard]] FollowedRelation make_followed_relation(const Relation& relation, const std::string& name);
+  [[nodiscard]] std::vector<std::string> unchanged_columns(std::uint64_t oid);
   [[nodiscard]] std::string saved_children_heading() const;
   void load_saved_children();
   void save_children();
@@ -98,9 +98,10 @@ class LoggedRelations {
   const logs::LogOptions& options_;
   logs::LogTables& tables_;
   logs::LogPosition& position_;
-  const Reader reader_;
+  const ReaderContext reader_context_;
   std::map<std::uint64_t, DescribedRelation> described_relations_;
-  std::map<std::string, std::vector<Relation::Column>> bound_columns_;  ///< The columns that each table is bound to.
+  std::map<std::string, std::vector<Relation::Column>>
+      bound_columns_by_table_;                   ///< The columns that each table is bound to.
   std::set<std::uint64_t> followed_table_oids_;  ///< The OIDs of the followed tables at the last refresh_children().
   std::map<std::uint64_t, ChildRelation> children_;
   bool may_log_rows_under_other_names_{

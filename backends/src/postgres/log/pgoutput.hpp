@@ -21,14 +21,14 @@ struct Relation {
   bool operator==(const Relation&) const = default;
 };
 
-struct Begin {
+struct BeginMessage {
   std::uint64_t commit;  ///< The place of the transaction's commit in the log.
   std::int64_t time;     ///< Microseconds since 2000.
   std::uint32_t xid;
 };
 
 /// Reads a Begin message behind its first byte.
-[[nodiscard]] inline Begin read_begin(logs::ByteReader& message) {
+[[nodiscard]] inline BeginMessage read_begin(logs::ByteReader& message) {
   return {message.big_endian(8), static_cast<std::int64_t>(message.big_endian(8)),
           static_cast<std::uint32_t>(message.big_endian(4))};
 }
@@ -49,22 +49,23 @@ struct Begin {
 
 /// Reads the values of an Insert message behind its relation's OID.
 inline void read_new_tuple(logs::ByteReader& message, std::vector<std::optional<std::string_view>>& values) {
-  if (message.byte() != 'N') logs::refuse_message("an insert has no new row");
+  if (message.byte() != 'N') logs::throw_corrupt_log_message("an insert has no new row");
   values.clear();
   for (std::uint64_t count = message.big_endian(2); count > 0; --count) {
     const std::uint8_t kind = message.byte();
-    if (kind != 'n' && kind != 't') logs::refuse_message("a value of an insert is neither NULL nor text");
+    if (kind != 'n' && kind != 't') logs::throw_corrupt_log_message("a value of an insert is neither NULL nor text");
     values.push_back(kind == 'n' ? std::nullopt : std::optional(message.bytes(message.big_endian(4))));
   }
 }
 
 /// Returns a value as `CAST(… AS text)` shows it. For a bytea it returns the decoded bytes, which `buffer` then holds.
-[[nodiscard]] inline std::string_view plain_value(std::string_view sent, std::string_view type, std::string& buffer) {
+[[nodiscard]] inline std::string_view value_as_select_text(std::string_view sent, std::string_view type,
+                                                           std::string& buffer) {
   if (type == "bool") return sent == "t" ? "true" : "false";
   if (type == "bpchar") return sent.substr(0, sent.find_last_not_of(' ') + 1);
   if (type != "bytea") return sent;
   std::optional<std::string> bytes = sent.starts_with("\\x") ? backends::bytes_of_hex(sent.substr(2)) : std::nullopt;
-  if (!bytes) logs::refuse_message("a bytea is not in hexadecimal digits");
+  if (!bytes) logs::throw_corrupt_log_message("a bytea is not in hexadecimal digits");
   return buffer = std::move(*bytes);
 }
 

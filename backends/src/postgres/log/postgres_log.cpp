@@ -23,39 +23,42 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
     Connection connection(login_);
     if (!take_reader_lock(connection, options_.slot)) throw_removal_while_in_use();
     std::vector<std::string> removed = ReplicationSlot(connection.statements(), options_).remove();
-    if (std::string place = record_in(connection).forget(); !place.empty()) removed.push_back(std::move(place));
+    if (std::string place = position_record_in(connection).forget(); !place.empty())
+      removed.push_back(std::move(place));
     return removed;
   }
 
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> describe(const std::string& position) const override {
     Connection connection(login_);
-    logs::PositionRecord record = record_in(connection);
-    auto facts = logs::position_facts(record, position, [](const std::string& at) { return at; });
+    logs::PositionRecord record = position_record_in(connection);
+    auto facts = logs::describe_position(record, position, [](const std::string& at) { return at; });
     const ReplicationSlot::State slot = ReplicationSlot(connection.statements(), options_).state();
-    facts.emplace_back("slot", !slot.has_slot ? "none" : slot.is_invalidated ? "lost" : lsn_text(slot.confirmed));
+    facts.emplace_back("slot", !slot.has_slot        ? "none"
+                               : slot.is_invalidated ? "lost"
+                                                     : lsn_text(slot.confirmed_flush_lsn));
     facts.emplace_back("end_of_log", lsn_text(end_of_log(connection)));
     return facts;
   }
 
  private:
-  [[nodiscard]] logs::PositionRecord record_in(Connection& connection) const {
+  [[nodiscard]] logs::PositionRecord position_record_in(Connection& connection) const {
     return {connection, options_, log_server().record};
   }
 
   void add_doctor_findings(std::vector<Finding>& findings) const override {
     Connection connection(login_);
     ReplicationSlot slot(connection.statements(), options_);
-    logs::PositionRecord record = record_in(connection);
+    logs::PositionRecord record = position_record_in(connection);
     const std::optional<logs::LogPosition> recorded = record.read();
-    findings = slot_advice(connection, slot, recorded && recorded->has_outlasted);
+    findings = slot_advice(connection, slot, recorded && recorded->has_slot_survived_restart);
     if (const std::string creation_obstacle = record.creation_obstacle(); !creation_obstacle.empty())
-      findings.push_back(logs::finding_without_record(creation_obstacle));
+      findings.push_back(logs::missing_record_finding(creation_obstacle));
     logs::LogTables tables(connection.statements(), options_, log_server().table);
     if (recorded) tables.set_suspended(recorded->suspended);
     const auto needed = slot.requirements(tables, recorded.has_value());
     findings.insert(findings.begin(), needed.begin(), needed.end());
     std::optional<ReplicationConnection> stream;
-    if (connection.is_pooled()) connect_for_log(stream, login_, true);
+    if (connection.is_pooled()) open_replication_connection(stream, login_, true);
   }
 };
 
@@ -63,7 +66,7 @@ class PostgresLog final : public logs::ServerLog<PostgresReader, PostgresOptions
 }  // namespace postgres
 
 FactoryRegistry<IChangeLog>::Entry logs::postgres_log(const std::string& scheme) {
-  return log_entry<postgres::PostgresLog>(scheme, postgres_option_specs());
+  return log_registry_entry<postgres::PostgresLog>(scheme, postgres_option_specs());
 }
 
 }  // namespace waybill

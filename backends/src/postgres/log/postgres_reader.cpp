@@ -14,42 +14,42 @@ namespace {
 using logs::ByteReader;
 
 /// Updates, deletes, origins, types and the messages of applications bring no new row.
-constexpr std::string_view kKindsWithoutRows = "UDOYM";
-constexpr std::size_t kMostSamples = 100;
+constexpr std::string_view kIgnoredMessageTypes = "UDOYM";
+constexpr std::size_t kMaxHorizonCandidates = 100;
 /// Writing the position record adds to the log itself. Without this least step, that would call for the next record,
 /// and an idle database would be written to for ever.
-constexpr Lsn kLeastReleaseWithoutRows = Lsn{64} << 10U;
+constexpr Lsn kMinIdleSlotAdvanceBytes = Lsn{64} << 10U;
 
 // A visible transaction may not have been flushed yet. So a sample's end is the log's insert position, not its flush
 // position.
-constexpr std::string_view kSample = R"(
+constexpr std::string_view kHorizonCandidateSql = R"(
 SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint,
     CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
     pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver))";
-constexpr std::string_view kEndOfLog =
+constexpr std::string_view kEndOfWalSql =
     "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
-constexpr std::string_view kLag = R"(
+constexpr std::string_view kSlotLagSql = R"(
 SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text,
     COALESCE((SELECT restart_lsn::text FROM pg_replication_slots WHERE slot_name = ?), ''),
     (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)";
-constexpr std::string_view kSnapshot = "SELECT pg_current_snapshot()::text";
+constexpr std::string_view kCurrentSnapshotSql = "SELECT pg_current_snapshot()::text";
 
-bool precedes(std::uint32_t xid, std::uint32_t other) { return static_cast<std::int32_t>(xid - other) < 0; }
+bool xid_precedes(std::uint32_t xid, std::uint32_t other) { return static_cast<std::int32_t>(xid - other) < 0; }
 
 /// Returns whether the transaction has ended in this snapshot. A snapshot's text is `XMIN:XMAX:XID,XID`, where the list
 /// has the transactions that are still running.
-bool has_ended(std::uint32_t xid, std::string_view snapshot) {
+bool has_xid_ended_in_snapshot(std::uint32_t xid, std::string_view snapshot) {
   const auto next = [&](char end) {
     return static_cast<std::uint32_t>(detail::parse_number<std::uint64_t>(detail::cut_word(snapshot, end)).value_or(0));
   };
   next(':');
-  if (!precedes(xid, next(':'))) return false;
+  if (!xid_precedes(xid, next(':'))) return false;
   while (!snapshot.empty())
     if (next(',') == xid) return false;
   return true;
 }
 
-Lsn earliest(Lsn place, const std::map<std::string, Lsn>& others) {
+Lsn earliest_lsn(Lsn place, const std::map<std::string, Lsn>& others) {
   for (const auto& one : others) place = std::min(place, one.second);
   return place;
 }
@@ -57,20 +57,20 @@ Lsn earliest(Lsn place, const std::map<std::string, Lsn>& others) {
 }  // namespace
 
 Lsn end_of_log(Connection& connection) {
-  return parse_lsn(first_text(connection.statements().get(kEndOfLog)).value_or(""));
+  return parse_lsn(first_text(connection.statements().get(kEndOfWalSql)).value_or(""));
 }
 
 void PostgresReader::open_stream() {
   if (stream_->is_streaming()) return;
   target_end_lsn_ = parse_lsn(stream_->run("IDENTIFY_SYSTEM").at(2));
-  stream_->stream(slot_.name(), slot_.publication(), earliest(read_up_to_lsn_, position_.resumed));
+  stream_->stream(slot_.name(), slot_.publication(), earliest_lsn(read_up_to_lsn_, position_.resumed));
 }
 
 // The status message here confirms no position. It still reports what was received, which a server that is shutting
 // down waits for.
 bool PostgresReader::advance(Duration wait) try {
   if (has_publication_gap_ && read_up_to_lsn_ >= target_end_lsn_ && !is_in_transaction_)
-    return fill_unpublished(false), true;
+    return recover_from_publication_gap(false), true;
   if (has_pending_join_step_ && read_up_to_lsn_ >= target_end_lsn_ && !is_in_transaction_ && !is_reading_table() &&
       position_.resumed.empty())
     return continue_joining(), true;
@@ -79,31 +79,31 @@ bool PostgresReader::advance(Duration wait) try {
     keepalive_requested_at_ = steady_time();
   }
   const std::optional<std::string_view> bytes = stream_->next(std::min(wait, options_.settings.timeout / 4));
-  if (bytes) take_message(*bytes);
+  if (bytes) handle_stream_message(*bytes);
   return bytes.has_value();
 } catch (const ServerError& error) {
   // Before version 18, the slot fails on a change that was written while the publication did not exist.
-  if (!error.traits().lacks_object || stream_->is_streaming() || session().is_read_only()) throw;
-  coverage_ = slot_.coverage(tables_);
-  if (!coverage_.missing.empty()) throw;
-  fill_unpublished(true);
+  if (!error.traits().is_object_missing || stream_->is_streaming() || session().is_read_only()) throw;
+  publication_coverage_ = slot_.coverage(tables_);
+  if (!publication_coverage_.missing.empty()) throw;
+  recover_from_publication_gap(true);
   return true;
 }
 
-void PostgresReader::take_message(std::string_view bytes) {
+void PostgresReader::handle_stream_message(std::string_view bytes) {
   ByteReader message(bytes);
   const std::uint8_t kind = message.byte();
   const Lsn sent = message.big_endian(8);
   received_lsn_ = std::max(received_lsn_, sent);
   if (kind == 'w') {
     message.bytes(16);
-    take_change(message);
+    handle_pgoutput_message(message);
   } else if (kind == 'k') {
     if (!is_in_transaction_) advance_read_position(sent);
     message.bytes(8);
     if (message.byte() != 0) stream_->send_status(received_lsn_, 0, false);
   } else {
-    logs::refuse_message("a message is of the unknown kind " + std::to_string(kind));
+    logs::throw_corrupt_log_message("a message is of the unknown kind " + std::to_string(kind));
   }
 }
 
@@ -114,12 +114,13 @@ void PostgresReader::advance_read_position(Lsn place) {
   read_up_to_lsn_ = std::max(read_up_to_lsn_, place);
 }
 
-void PostgresReader::take_change(ByteReader& message) {
+void PostgresReader::handle_pgoutput_message(ByteReader& message) {
   const std::uint8_t kind = message.byte();
   if (kind == 'B') {
     last_begin_ = read_begin(message);
-    if (has_publication_gap_ && !precedes(last_begin_.xid, coverage_.since)) return fill_unpublished(false);
-    begin_rows(lsn_text(last_begin_.commit), kServerEpoch + Duration{last_begin_.time});
+    if (has_publication_gap_ && !xid_precedes(last_begin_.xid, publication_coverage_.since))
+      return recover_from_publication_gap(false);
+    set_current_transaction(lsn_text(last_begin_.commit), kServerEpoch + Duration{last_begin_.time});
     is_in_transaction_ = true;
   } else if (kind == 'C') {
     message.bytes(9);
@@ -128,42 +129,43 @@ void PostgresReader::take_change(ByteReader& message) {
   } else if (kind == 'R') {
     Relation relation = read_relation(message);
     if (!tables_.pattern().empty())
-      note_logged_table(relations_.parent_of(relation).value_or(relation.name), relation.oid);
+      notice_table_in_log(relations_.parent_of(relation).value_or(relation.name), relation.oid);
     relations_.describe(std::move(relation), single_table_.name);
   } else if (kind == 'I') {
-    take_insert(message);
+    handle_insert_message(message);
   } else if (kind == 'T') {
     for (message.bytes(5); !message.empty();) take_truncation(message.big_endian(4));
-  } else if (kKindsWithoutRows.find(static_cast<char>(kind)) == std::string_view::npos) {
-    logs::refuse_message("a change is of the unknown kind " + std::to_string(kind));
+  } else if (kIgnoredMessageTypes.find(static_cast<char>(kind)) == std::string_view::npos) {
+    logs::throw_corrupt_log_message("a change is of the unknown kind " + std::to_string(kind));
   }
 }
 
 // After a child is truncated its keys may be used again too, but the rows of the table's other children remain.
 void PostgresReader::take_truncation(std::uint64_t oid) {
-  if (!relations_.is_table(oid) && !relations_.is_child(oid)) return;
-  const LoggedRelations::FollowedRelation* followed = relations_.of_row(oid);
-  if (followed != nullptr && !takes_change_of(followed->name)) return;
+  if (!relations_.is_followed_table(oid) && !relations_.is_child(oid)) return;
+  const LoggedRelations::FollowedRelation* followed = relations_.followed_relation_of(oid);
+  if (followed != nullptr && !accept_or_defer_change(followed->name)) return;
   const Timestamp time = kServerEpoch + Duration{last_begin_.time};
   position_.last_bulk_removal = std::max(position_.last_bulk_removal, time);
-  if (relations_.is_table(oid) && followed != nullptr) note_truncation(followed->name, time);
-  if (relations_.is_child(oid)) renumber(time);
+  if (relations_.is_followed_table(oid) && followed != nullptr) handle_truncation(followed->name, time);
+  if (relations_.is_child(oid)) start_new_key_generation(time);
 }
 
-void PostgresReader::take_insert(ByteReader& message) {
+void PostgresReader::handle_insert_message(ByteReader& message) {
   const std::uint64_t oid = message.big_endian(4);
-  const LoggedRelations::FollowedRelation* found = relations_.of_row(oid);
-  if (found == nullptr) return note_unfollowed_row(oid);
+  const LoggedRelations::FollowedRelation* found = relations_.followed_relation_of(oid);
+  if (found == nullptr) return record_row_of_renamed_table(oid);
   const LoggedRelations::FollowedRelation& followed = *found;
   read_new_tuple(message, values_);
-  if (values_.size() != followed.columns.size()) logs::refuse_message("a row has other columns than its table");
+  if (values_.size() != followed.columns.size())
+    logs::throw_corrupt_log_message("a row has other columns than its table");
   const bool has_unknown_parent =
-      followed.has_unknown_parent || (followed.attached != 0 && precedes(last_begin_.xid, followed.attached));
+      followed.has_unknown_parent || (followed.attached != 0 && xid_precedes(last_begin_.xid, followed.attached));
   if (has_unknown_parent && !tables_.is_listed_in("own_tables", followed.relation)) {
-    if (is_dismissed(oid, followed)) return;
+    if (proves_unrelated_table(oid, followed)) return;
     suspend_table(followed.relation, logs::SuspensionReason::unknown_parent);
   }
-  if (!takes_change_of(has_unknown_parent ? followed.relation : followed.name)) return skip_row();
+  if (!accept_or_defer_change(has_unknown_parent ? followed.relation : followed.name)) return skip_row();
   if (position_.unverified.contains(followed.name)) await_own_commit();  // The verification also queries the table.
   if (add_row(decode(followed), values_, followed.flaw) &&
       (awaited_xids_.empty() || awaited_xids_.back() != last_begin_.xid))
@@ -174,14 +176,14 @@ logs::LogTable& PostgresReader::decode(const LoggedRelations::FollowedRelation& 
   logs::LogTable& table = tables_.at(followed.name);
   value_buffers_.resize(values_.size());
   for (std::size_t at = 0; at < values_.size(); ++at)
-    if (logs::Value& value = values_[at]; value && table.needs(at))
-      value = plain_value(*value, followed.columns[at].type, value_buffers_[at]);
+    if (logs::Value& value = values_[at]; value && table.needs_column(at))
+      value = value_as_select_text(*value, followed.columns[at].type, value_buffers_[at]);
   return table;
 }
 
 // Returns whether a relation with an unknown parent is an unrelated table after all. Even if it has been dropped, its
 // first row can show that: the row fits another partition, or the outbox has the same row, so this one is a copy.
-bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed) {
+bool PostgresReader::proves_unrelated_table(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed) {
   if (tables_.is_listed_in("other_tables", followed.relation)) return true;
   if (!followed.has_unknown_parent || suspension_reason_of(followed.relation) == logs::SuspensionReason::unknown_parent)
     return false;
@@ -197,19 +199,19 @@ bool PostgresReader::is_dismissed(std::uint64_t oid, const LoggedRelations::Foll
 
 // Recovers from a time in which the table was not published: reconnects the stream, and fills the gap from the table.
 // With `skips_log`, the stream continues at the end of the log, because the slot can't decode what lies before.
-void PostgresReader::fill_unpublished(bool skips_log) {
-  connect_for_log(stream_, login_, session().is_pooled());
+void PostgresReader::recover_from_publication_gap(bool skips_log) {
+  open_replication_connection(stream_, login_, session().is_pooled());
   if (skips_log) read_up_to_lsn_ = std::max(read_up_to_lsn_, ServerIdentity::of(*stream_).end);
-  if (skips_log) forget_deferred();
+  if (skips_log) discard_deferred_rows();
   await_open_transactions();
   has_publication_gap_ = is_in_transaction_ = false;
   relations_.clear();
   horizon_candidates_.clear();
-  position_.publication = coverage_.text();
+  position_.publication = publication_coverage_.text();
   recover_from_gap("table '" + tables_.label() +
                    "' was not in its publication for a while, as after one was made anew");
   add_horizon_candidate();
-  has_pending_join_step_ = is_joining();
+  has_pending_join_step_ = has_joining_tables();
   if (position_.reads_existing) open_snapshot({});
 }
 
@@ -218,7 +220,7 @@ bool PostgresReader::update_position() {
   if (!position_.deferred.empty()) horizon_candidates_.clear();  // The horizon must stay before the deferred rows.
   for (; !is_reading_table() && !horizon_candidates_.empty() && horizon_candidates_.front().end <= read_up_to_lsn_;
        horizon_candidates_.pop_front()) {
-    position_.horizon = horizon_candidates_.front().horizon;
+    position_.transaction_id_horizon = horizon_candidates_.front().transaction_id_horizon;
     relations_.forget_children_before_horizon();
   }
   return read_up_to_lsn_ >= target_end_lsn_ && !has_publication_gap_ && !has_pending_join_step_;
@@ -228,21 +230,21 @@ bool PostgresReader::update_position() {
 void PostgresReader::check_server() {
   relations_.refresh_children();
   add_horizon_candidate();
-  const ReplicationSlot::Coverage now = slot_.coverage(tables_);
-  if (!now.missing.empty() || now.is_later_than(coverage_.text())) {
+  const ReplicationSlot::PublicationCoverage now = slot_.coverage(tables_);
+  if (!now.missing.empty() || now.may_have_gap_since(publication_coverage_.text())) {
     horizon_candidates_.clear();
     throw StorageError(ErrorCode::schema, "table '" + tables_.label() + "' is no longer in its publication as it was");
   }
   if (has_publication_gap_) return;
   tables_.pattern().empty() ? position_.unread.clear() : discover_new_tables();
-  if (!is_joining()) return;
+  if (!has_joining_tables()) return;
   horizon_candidates_.clear();  // The horizon must stay before the unread rows of the joining tables.
   if (!std::exchange(has_pending_join_step_, true)) target_end_lsn_ = end_of_log(session());
 }
 
 void PostgresReader::add_horizon_candidate() {
-  for (const Query row(connection_->statements().get(kSample)); row->next();) {
-    if (horizon_candidates_.size() >= kMostSamples) horizon_candidates_.pop_back();
+  for (const Query row(connection_->statements().get(kHorizonCandidateSql)); row->next();) {
+    if (horizon_candidates_.size() >= kMaxHorizonCandidates) horizon_candidates_.pop_back();
     if (!has_publication_gap_) horizon_candidates_.push_back({row->count(0), parse_lsn(row->text(1))});
     trouble_ = row->integer(2) == 0 ? "" : "the server is a standby that receives no log; follow the primary";
   }
@@ -250,10 +252,11 @@ void PostgresReader::add_horizon_candidate() {
 
 Timestamp PostgresReader::query_end_of_log() {
   Timestamp now{};
-  for (const Query row(connection_->statements().get(kLag).add(slot_.name())); row->next();) {
+  for (const Query row(connection_->statements().get(kSlotLagSql).add(slot_.name())); row->next();) {
     queried_end_lsn_ = parse_lsn(row->text(0));
-    held_bytes_.reset();
-    if (!row->text(1).empty()) held_bytes_ = queried_end_lsn_ - std::min(queried_end_lsn_, parse_lsn(row->text(1)));
+    retained_wal_bytes_.reset();
+    if (!row->text(1).empty())
+      retained_wal_bytes_ = queried_end_lsn_ - std::min(queried_end_lsn_, parse_lsn(row->text(1)));
     now += Duration{row->integer(2)};
   }
   return now;
@@ -263,30 +266,30 @@ LogLag PostgresReader::lag() const {
   return {read_up_to_lsn_ < queried_end_lsn_,
           {},
           queried_end_lsn_ - std::min(read_up_to_lsn_, queried_end_lsn_),
-          held_bytes_};
+          retained_wal_bytes_};
 }
 
 Timestamp PostgresReader::last_commit() const {
   return last_begin_.commit == 0 ? Timestamp{} : kServerEpoch + Duration{last_begin_.time};
 }
 
-Lsn PostgresReader::recorded_release() const {
-  std::string_view words = recorded_position_ ? std::string_view(recorded_position_->released) : std::string_view{};
+Lsn PostgresReader::recorded_confirmed_lsn() const {
+  std::string_view words = recorded_position_ ? std::string_view(recorded_position_->released_lsn) : std::string_view{};
   const Lsn lsn = parse_lsn(detail::cut_word(words));
   return words == server_.text() ? lsn : 0;
 }
 
 void PostgresReader::release(const logs::LogPosition& safe) {
-  const Lsn lsn = earliest(earliest(parse_lsn(safe.at), safe.deferred), safe.resumed);
-  if (!may_release(safe, position_, slot_lsn_at_start_)) return;
-  if (std::exchange(has_marker_, false)) slot_.drop_marker();
-  if (position_keeper_ == PositionKeeper::caller && recorded_position_ && record_.is_in_database() &&
+  const Lsn lsn = earliest_lsn(earliest_lsn(parse_lsn(safe.at), safe.deferred), safe.resumed);
+  if (!may_advance_slot(safe, position_, slot_lsn_at_start_)) return;
+  if (std::exchange(has_marker_slot_, false)) slot_.drop_marker_slot();
+  if (position_keeper_ == PositionKeeper::caller && recorded_position_ && position_record_.is_in_database() &&
       !has_signed_off_) {
     // After a restore, only the record can tell how far the slot had come, and so whether it is still the same slot.
-    const Lsn released = recorded_release();
-    if (parse_lsn(safe.transaction) < released && lsn < released + kLeastReleaseWithoutRows) return;
+    const Lsn released_lsn = recorded_confirmed_lsn();
+    if (parse_lsn(safe.transaction) < released_lsn && lsn < released_lsn + kMinIdleSlotAdvanceBytes) return;
     logs::LogPosition record = *recorded_position_;
-    record.released = lsn_text(lsn) + ' ' + server_.text();
+    record.released_lsn = lsn_text(lsn) + ' ' + server_.text();
     write_position_record(std::move(record));
   }
   open_stream();
@@ -297,7 +300,7 @@ void PostgresReader::release(const logs::LogPosition& safe) {
   // The slot is now ahead of the record. If its restart_lsn is too, the next reader would conclude that the slot was
   // dropped and created again, so the record is moved forward.
   stream_.reset();
-  if (slot_.state().restart <= parse_lsn(recorded_position_->at)) return;
+  if (slot_.state().restart_lsn <= parse_lsn(recorded_position_->at)) return;
   logs::LogPosition record = *recorded_position_;
   record.at = safe.at;
   write_position_record(std::move(record));
@@ -317,8 +320,8 @@ void PostgresReader::await_own_commit() {
 void PostgresReader::await_commits() {
   const Duration until = steady_time() + options_.settings.timeout;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds{2})) {
-    const std::string snapshot = first_text(connection_->statements().get(kSnapshot)).value_or("");
-    std::erase_if(awaited_xids_, [&](std::uint32_t xid) { return has_ended(xid, snapshot); });
+    const std::string snapshot = first_text(connection_->statements().get(kCurrentSnapshotSql)).value_or("");
+    std::erase_if(awaited_xids_, [&](std::uint32_t xid) { return has_xid_ended_in_snapshot(xid, snapshot); });
     if (awaited_xids_.empty()) return;
     if (steady_time() >= until)
       throw StorageError(ErrorCode::busy, "a commit in the log has not ended; it may wait for a standby");

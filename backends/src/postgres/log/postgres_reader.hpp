@@ -17,8 +17,8 @@ namespace waybill::postgres {
 /// history, and it silently omits the rows that were inserted while the table was not in the publication. So the reader
 /// compares the slot with its position at each start, and checks the publication every few seconds.
 ///
-/// To fill such gaps exactly, it maintains a "horizon" (LogPosition::horizon): a transaction id below which everything
-/// has been read. The rows of a gap are then the table's rows whose xmin is not below the horizon.
+/// To fill such gaps exactly, it maintains a "horizon" (LogPosition::transaction_id_horizon): a transaction id below
+/// which everything has been read. The rows of a gap are then the table's rows whose xmin is not below the horizon.
 class PostgresReader final : public logs::LogReader {
  public:
   PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper,
@@ -30,64 +30,65 @@ class PostgresReader final : public logs::LogReader {
   }
 
  private:
-  /// A candidate for the horizon. Once the stream has reached `end`, it has had all transactions below `horizon`.
+  /// A candidate for the horizon. Once the stream has reached `end`, it has had all transactions below
+  /// `transaction_id_horizon`.
   struct HorizonCandidate {
-    std::uint64_t horizon;
+    std::uint64_t transaction_id_horizon;
     Lsn end;
   };
 
   /// A table that matches the pattern, and is not among LogPosition::members yet.
   struct JoiningTable {
     std::uint64_t oid{0};
-    std::string obstacle{};                          ///< Says why it can't be followed, or is empty.
-    std::optional<std::int64_t> published_before{};  ///< The log has all inserts of transactions from this id on.
+    std::string obstacle{};                             ///< Says why it can't be followed, or is empty.
+    std::optional<std::int64_t> first_published_xid{};  ///< The log has all inserts of transactions from this id on.
     bool has_warned{false};  ///< The source has warned that the table waits for open transactions.
   };
 
   void require_tables(bool has_record);
   void warn_of_unlogged_rows(const std::vector<Finding>& findings);
-  void locate() override;
+  void locate_start_position() override;
   /// The next four return why rows may be missing between the position and what the slot will send, or an empty text.
   [[nodiscard]] std::string follow_position(const ReplicationSlot::State& state);
   [[nodiscard]] std::string follow_into_other_cluster(const ReplicationSlot::State& state);
   [[nodiscard]] std::string gap_before_slot(const ReplicationSlot::State& state, const SharedHistory& history) const;
   [[nodiscard]] std::string begin_without_position(const ReplicationSlot::State& state);
   void seek(const ReplicationSlot::State& state);
-  void register_with_marker(const ReplicationSlot::State& state);
+  void register_or_create_marker(const ReplicationSlot::State& state);
   [[nodiscard]] bool publish();
   [[nodiscard]] std::string create_slot();
   void open_snapshot(const std::string& name);
   void await_open_transactions();
 
-  void choose_members(bool goes_on);
+  void choose_member_tables(bool goes_on);
   [[nodiscard]] std::map<std::string, std::uint64_t> matching_relations();
   void discover_new_tables();
-  [[nodiscard]] bool may_join(const std::string& name, std::uint64_t oid);
+  [[nodiscard]] bool may_follow_new_table(const std::string& name, std::uint64_t oid);
   void publish_joining_table(const std::string& name, JoiningTable& joining);
-  void note_logged_table(const std::string& name, std::uint64_t oid);
-  void note_unfollowed_row(std::uint64_t oid);
-  [[nodiscard]] bool is_joining() const;
+  void notice_table_in_log(const std::string& name, std::uint64_t oid);
+  void record_row_of_renamed_table(std::uint64_t oid);
+  [[nodiscard]] bool has_joining_tables() const;
   [[nodiscard]] bool waits_for_table(const std::string& name) const;
-  [[nodiscard]] bool takes_change_of(const std::string& name);
+  [[nodiscard]] bool accept_or_defer_change(const std::string& name);
   void continue_joining();
-  void admit_ready_tables();
-  [[nodiscard]] bool has_early_writers(const std::string& name, std::int64_t before);
-  [[nodiscard]] bool resume_deferred();
-  void forget_deferred();
+  void add_ready_member_tables();
+  [[nodiscard]] bool has_writers_older_than(const std::string& name, std::int64_t before);
+  [[nodiscard]] bool replay_deferred_rows();
+  void discard_deferred_rows();
   void advance_read_position(Lsn place);
-  void admit(const std::string& name);
+  void add_member_table(const std::string& name);
   void forget_dropped_members();
   [[nodiscard]] bool has_gap_ahead() const override { return has_publication_gap_; }
 
   void open_stream() override;
   bool advance(Duration wait) override;
-  void take_message(std::string_view bytes);
-  void take_change(logs::ByteReader& message);
-  void take_insert(logs::ByteReader& message);
-  [[nodiscard]] bool is_dismissed(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed);
+  void handle_stream_message(std::string_view bytes);
+  void handle_pgoutput_message(logs::ByteReader& message);
+  void handle_insert_message(logs::ByteReader& message);
+  [[nodiscard]] bool proves_unrelated_table(std::uint64_t oid, const LoggedRelations::FollowedRelation& followed);
   [[nodiscard]] logs::LogTable& decode(const LoggedRelations::FollowedRelation& followed);
   void take_truncation(std::uint64_t oid);
-  void fill_unpublished(bool skips_log);
+  void recover_from_publication_gap(bool skips_log);
   [[nodiscard]] bool is_in_transaction() const override { return is_in_transaction_; }
   bool update_position() override;
   void check_server() override;
@@ -102,7 +103,7 @@ class PostgresReader final : public logs::LogReader {
   [[nodiscard]] Timestamp last_commit() const override;
   void release(const logs::LogPosition& safe) override;
   /// Returns the place up to which the record says that the slot was advanced on this server, or 0.
-  [[nodiscard]] Lsn recorded_release() const;
+  [[nodiscard]] Lsn recorded_confirmed_lsn() const;
   bool target_end_of_log() override;
   void await_commits() override;
   void await_own_commit();
@@ -113,10 +114,10 @@ class PostgresReader final : public logs::LogReader {
   std::optional<ReplicationConnection> stream_;
   ServerIdentity server_{};
   Relation single_table_;  ///< The OID and the name that the single table has now. Its columns are not set.
-  ReplicationSlot::Coverage coverage_;
+  ReplicationSlot::PublicationCoverage publication_coverage_;
   /// The table was out of the publication for a while. The log before that time is read first, and then the table.
   bool has_publication_gap_{false};
-  Begin last_begin_{};  ///< The Begin message of the current or last transaction.
+  BeginMessage last_begin_{};  ///< The Begin message of the current or last transaction.
   LoggedRelations relations_{
       connection_->statements(),
       options_,
@@ -133,11 +134,11 @@ class PostgresReader final : public logs::LogReader {
   Lsn slot_lsn_at_start_{0};                 ///< The slot was here when this reader started.
   Lsn target_end_lsn_{0};                    ///< The stream has caught up when it reaches this place.
   Lsn queried_end_lsn_{0};                   ///< The end of the log at the last query_end_of_log().
-  std::optional<std::uint64_t> held_bytes_;
+  std::optional<std::uint64_t> retained_wal_bytes_;
   Lsn received_lsn_{0};
   Duration keepalive_requested_at_{};  ///< When the server was last asked for a keepalive message.
   bool is_in_transaction_{false};
-  bool has_marker_{false};  ///< The marker slot exists; see replication_slot.hpp.
+  bool has_marker_slot_{false};  ///< The marker slot exists; see replication_slot.hpp.
 };
 
 /// Takes the advisory lock that makes this session the slot's only reader, waiting briefly for a reader that is ending.
@@ -145,6 +146,7 @@ class PostgresReader final : public logs::LogReader {
 [[nodiscard]] bool take_reader_lock(Connection& connection, const std::string& slot);
 [[nodiscard]] Lsn end_of_log(Connection& connection);
 /// Opens a replication connection. If that fails behind a pooler, the error advises the server's own address.
-void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled);
+void open_replication_connection(std::optional<ReplicationConnection>& stream, const PostgresOptions& login,
+                                 bool is_pooled);
 
 }  // namespace waybill::postgres

@@ -21,13 +21,13 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::string_view kOidsOfNames = R"(
+constexpr std::string_view kTableOidsSql = R"(
 SELECT COALESCE(to_regclass(name)::oid::bigint, 0)
 FROM unnest(string_to_array(?, chr(10))) WITH ORDINALITY AS names (name, place) ORDER BY place)";
 // Tells whether the log has all inserts of a published table. That is so if the publication covers it without an entry
 // of its own, if it got its entry in the transaction that created its row type, or if it has never had a page. TRUNCATE
 // would have changed its file, and VACUUM its reltuples.
-constexpr std::string_view kIsLoggedWhole = R"(
+constexpr std::string_view kAreAllInsertsLoggedSql = R"(
 SELECT /* report */ entry.oid IS NULL
     OR own.relkind = 'r' AND EXISTS (SELECT FROM pg_depend
         WHERE classid = 'pg_type'::regclass AND objid = own.reltype AND deptype = 'i' AND pg_depend.xmin = entry.xmin)
@@ -36,12 +36,12 @@ FROM pg_class AS own LEFT JOIN pg_publication_rel AS entry
     ON prrelid = own.oid AND prpubid = (SELECT oid FROM pg_publication WHERE pubname = ?)
 WHERE own.oid = to_regclass(?))";
 // Returns the transaction that last gave a table another name, schema or owner, since each of those rewrites its row
-// type. may_join() then looks for a row from before that transaction.
-constexpr std::string_view kRenamedIn = R"(
+// type. may_follow_new_table() then looks for a row from before that transaction.
+constexpr std::string_view kLastRenameXidSql = R"(
 SELECT /* report */ pg_type.xmin::text FROM pg_type JOIN pg_attribute ON attrelid = typrelid AND attnum = -1
 WHERE typrelid = ?::bigint::oid AND pg_type.xmin <> pg_attribute.xmin)";
 // Counts the open transactions that write to a table or its partitions, and are older than a given transaction.
-constexpr std::string_view kEarlyWriters = R"(
+constexpr std::string_view kCountOlderWritersSql = R"(
 WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted)
 SELECT /* report */ count(*) FROM to_regclass(?) AS own, locks AS held JOIN locks AS writer USING (virtualtransaction)
 WHERE held.mode = 'RowExclusiveLock'
@@ -52,12 +52,12 @@ WHERE held.mode = 'RowExclusiveLock'
 }  // namespace
 
 std::map<std::string, std::uint64_t> PostgresReader::matching_relations() {
-  const std::vector<std::string> names = tables_.matching();
+  const std::vector<std::string> names = tables_.matching_table_names();
   std::vector<std::string> quoted;
   for (const std::string& name : names) quoted.push_back(dialect().quoted_table(name));
   const std::string list = backends::list_of(quoted, "\n");
   std::map<std::string, std::uint64_t> all;
-  for (const Query row(connection_->statements().get(kOidsOfNames).add(list)); row->next();)
+  for (const Query row(connection_->statements().get(kTableOidsSql).add(list)); row->next();)
     all.emplace(names.at(all.size()), row->count(0));
   std::erase_if(all, [&](const auto& one) { return position_.suspended.contains(one.first); });
   return all;
@@ -65,13 +65,13 @@ std::map<std::string, std::uint64_t> PostgresReader::matching_relations() {
 
 // Sets LogPosition::members at a start. `goes_on` is false at a first start and after a gap, when all tables are
 // treated alike.
-void PostgresReader::choose_members(bool goes_on) {
+void PostgresReader::choose_member_tables(bool goes_on) {
   auto& members = position_.members;
   if (tables_.pattern().empty()) return members.clear();
   const auto is_as_recorded = [&](const std::map<std::string, std::uint64_t>& some) {
     tables_.restrict_to(some);
-    const ReplicationSlot::Coverage now = slot_.coverage(tables_);
-    return now.missing.empty() && !now.is_later_than(position_.publication);
+    const ReplicationSlot::PublicationCoverage now = slot_.coverage(tables_);
+    return now.missing.empty() && !now.may_have_gap_since(position_.publication);
   };
   // A position of a single table, or of an earlier release, lists no members. They are then the tables whose entries in
   // the publication are as old as the position.
@@ -81,8 +81,9 @@ void PostgresReader::choose_members(bool goes_on) {
   if (!goes_on || members.empty() || !is_as_recorded(members)) {
     std::map<std::string, std::uint64_t> all = matching_relations();
     if (!members.empty())
-      std::erase_if(all,
-                    [&](const auto& one) { return !members.contains(one.first) && !may_join(one.first, one.second); });
+      std::erase_if(all, [&](const auto& one) {
+        return !members.contains(one.first) && !may_follow_new_table(one.first, one.second);
+      });
     members = std::move(all);
   }
   tables_.restrict_to(members);
@@ -94,12 +95,12 @@ void PostgresReader::discover_new_tables() {
   std::erase_if(joining_tables_, [&](const auto& one) { return !present.contains(one.first); });
   const std::size_t members_before = position_.members.size();
   for (const auto& [name, oid] : present) {
-    if (position_.strayed.erase(std::to_string(oid)) != 0) report_stray_rows(name);
+    if (position_.stray_shards.erase(std::to_string(oid)) != 0) report_stray_rows(name);
     if (position_.members.contains(name)) continue;
-    if (!joining_tables_.contains(name) && !may_join(name, oid)) continue;
+    if (!joining_tables_.contains(name) && !may_follow_new_table(name, oid)) continue;
     JoiningTable& joining = joining_tables_[name];
     if (joining.oid != oid) joining = {oid};
-    if (!joining.published_before) publish_joining_table(name, joining);
+    if (!joining.first_published_xid) publish_joining_table(name, joining);
   }
   if (position_.members.size() != members_before) forget_dropped_members();
   std::erase_if(position_.unread, [&](const std::string& name) { return !present.contains(name); });
@@ -109,7 +110,7 @@ void PostgresReader::discover_new_tables() {
 }
 
 // A table is verified before it is published, so that the source never changes a backup or a history table.
-bool PostgresReader::may_join(const std::string& name, std::uint64_t oid) {
+bool PostgresReader::may_follow_new_table(const std::string& name, std::uint64_t oid) {
   const auto former = std::ranges::find_if(position_.members, [&](const auto& one) { return one.second == oid; });
   if (former != position_.members.end()) {
     if (const auto unverified = position_.unverified.find(former->first); unverified != position_.unverified.end())
@@ -118,11 +119,12 @@ bool PostgresReader::may_join(const std::string& name, std::uint64_t oid) {
   }
   if (position_.unread.contains(name) || tables_.is_listed_in("own_tables", name)) return true;
   mark_unverified(name);
-  if (position_.unverified[name] == logs::kNamedInUrl) return true;
+  if (position_.unverified[name] == logs::kNeedsNoVerification) return true;
   if (relations_.was_partition(oid)) return suspend_table(name, logs::SuspensionReason::detached), false;
   if (!verify_or_suspend(name)) return false;
   Statements& statements = connection_->statements();
-  const std::optional<std::string> renamed = first_text(statements.get(kRenamedIn).add(static_cast<std::int64_t>(oid)));
+  const std::optional<std::string> renamed =
+      first_text(statements.get(kLastRenameXidSql).add(static_cast<std::int64_t>(oid)));
   const bool had_rows = renamed && backends::tolerating({ErrorCode::denied, ErrorCode::schema}, [&] {
                           const std::string sql = "SELECT /* report */ 1 FROM " + dialect().quoted_table(name) +
                                                   " WHERE age(xmin) > age(?::text::xid) LIMIT 1";
@@ -155,14 +157,14 @@ void PostgresReader::publish_joining_table(const std::string& name, JoiningTable
   if (is_renamed && position_.unread.contains(former->first))
     position_.unread.insert(name);
   else if (is_renamed && was_published)
-    return admit(name);
+    return add_member_table(name);
   const std::string table = dialect().quoted_table(name);
-  const bool skips_rows = position_.floors.contains(name) && tables_.is_listed_in("new_rows_of", name);
+  const bool skips_rows = position_.skip_floors.contains(name) && tables_.is_listed_in("new_rows_of", name);
   if (!position_.unread.contains(name) &&
-      (skips_rows || first_integer(statements.get(kIsLoggedWhole).add(slot_.publication(), table)) == 1))
-    return admit(name);
+      (skips_rows || first_integer(statements.get(kAreAllInsertsLoggedSql).add(slot_.publication(), table)) == 1))
+    return add_member_table(name);
   // A standby assigns no transaction ids, and does not show the locks of its primary.
-  joining.published_before = session().is_read_only() ? 0 : statements.integer(kNewTransaction);
+  joining.first_published_xid = session().is_read_only() ? 0 : statements.integer(kAssignXidSql);
 } catch (const ServerError& error) {
   if (error.traits().lock_timeout) return;  // The next discover_new_tables() tries again.
   if (error.code() != ErrorCode::denied) throw;
@@ -172,7 +174,7 @@ void PostgresReader::publish_joining_table(const std::string& name, JoiningTable
 }
 
 // Handles a table's description, which the log has before its first row, so that a new table is noticed in time.
-void PostgresReader::note_logged_table(const std::string& name, std::uint64_t oid) {
+void PostgresReader::notice_table_in_log(const std::string& name, std::uint64_t oid) {
   const auto is_known = [&] { return position_.members.contains(name) || position_.suspended.contains(name); };
   if (is_known() || !tables_.fits(name)) return;
   check_server();
@@ -185,12 +187,12 @@ void PostgresReader::note_logged_table(const std::string& name, std::uint64_t oi
 
 // Notes a row of a member whose name no longer matches the pattern. It is not followed under that name, since it may
 // now be an archive or belong to another source. discover_new_tables() reports a loss if it matches again.
-void PostgresReader::note_unfollowed_row(std::uint64_t oid) {
+void PostgresReader::record_row_of_renamed_table(std::uint64_t oid) {
   if (std::ranges::none_of(position_.members, [&](const auto& member) { return member.second == oid; })) return;
-  if (position_.strayed.insert(std::to_string(oid)).second) has_pending_join_step_ = true;
+  if (position_.stray_shards.insert(std::to_string(oid)).second) has_pending_join_step_ = true;
 }
 
-bool PostgresReader::is_joining() const {
+bool PostgresReader::has_joining_tables() const {
   return !joining_tables_.empty() || !position_.unread.empty() || !position_.deferred.empty() ||
          !position_.resumed.empty();
 }
@@ -201,7 +203,7 @@ bool PostgresReader::waits_for_table(const std::string& name) const {
 }
 
 /// Returns false if the open transaction's changes of that table were taken before, or are deferred.
-bool PostgresReader::takes_change_of(const std::string& name) {
+bool PostgresReader::accept_or_defer_change(const std::string& name) {
   if (!position_.resumed.empty() && last_begin_.commit < read_up_to_lsn_) {
     const auto resumed = position_.resumed.find(name);
     return resumed != position_.resumed.end() && resumed->second <= last_begin_.commit;
@@ -217,16 +219,16 @@ bool PostgresReader::takes_change_of(const std::string& name) {
 // tables come first.
 void PostgresReader::continue_joining() {
   check_server();
-  if (resume_deferred()) return;
-  if (!needs_table_read()) admit_ready_tables();
+  if (replay_deferred_rows()) return;
+  if (!needs_table_read()) add_ready_member_tables();
   has_pending_join_step_ = needs_table_read();
   if (has_pending_join_step_) open_snapshot({});
 }
 
-void PostgresReader::admit_ready_tables() {
+void PostgresReader::add_ready_member_tables() {
   std::vector<std::string> ready;
   for (auto& [name, joining] : joining_tables_) {
-    if (joining.published_before && !has_early_writers(name, *joining.published_before))
+    if (joining.first_published_xid && !has_writers_older_than(name, *joining.first_published_xid))
       ready.push_back(name);
     else if (joining.obstacle.empty() && !std::exchange(joining.has_warned, true))
       warn("the new table " + name + " is followed once the open transactions that hold it have ended");
@@ -242,55 +244,55 @@ void PostgresReader::admit_ready_tables() {
     if (position_.unread.insert(name).second)
       report_loss("table '" + name +
                   "' was not in its publication from its first row on; the rows that are still in it are read");
-    admit(name);
+    add_member_table(name);
   }
   position_.after.clear();
   forget_dropped_members();
 }
 
-bool PostgresReader::has_early_writers(const std::string& name, std::int64_t before) {
+bool PostgresReader::has_writers_older_than(const std::string& name, std::int64_t before) {
   const std::string table = dialect().quoted_table(name);
   const std::string xid = std::to_string(before);
-  return first_integer(connection_->statements().get(kEarlyWriters).add(table, xid)) != 0;
+  return first_integer(connection_->statements().get(kCountOlderWritersSql).add(table, xid)) != 0;
 }
 
 /// Restarts the stream at the first deferred row of the tables that no longer wait. Returns false if there is no such
 /// table.
-bool PostgresReader::resume_deferred() {
+bool PostgresReader::replay_deferred_rows() {
   for (const auto& one : std::exchange(position_.deferred, {}))
     (waits_for_table(one.first) ? position_.deferred : position_.resumed).insert(one);
   if (position_.resumed.empty()) return false;
   // The last transaction will come again, and this time other rows of it are taken.
   position_.rows = 0;
-  begin_rows({}, {});
+  set_current_transaction({}, {});
   received_lsn_ = 0;
   relations_.clear();
-  connect_for_log(stream_, login_, session().is_pooled());
-  if (ServerIdentity::of(*stream_).started != server_.started)
+  open_replication_connection(stream_, login_, session().is_pooled());
+  if (ServerIdentity::of(*stream_).postmaster_start_time != server_.postmaster_start_time)
     throw StorageError(ErrorCode::unavailable, "the URL has led to two servers, as during a failover");
   open_stream();
   return true;
 }
 
 /// Gives up the deferred rows, because the part of the log that has them is gone or skipped.
-void PostgresReader::forget_deferred() {
+void PostgresReader::discard_deferred_rows() {
   for (const auto& [name, from] : std::exchange(position_.deferred, {}))
     if (suspension_reason_of(name) == logs::SuspensionReason::unknown_parent) forget_table(name);
   position_.resumed.clear();
 }
 
-void PostgresReader::admit(const std::string& name) {
+void PostgresReader::add_member_table(const std::string& name) {
   position_.members[name] = joining_tables_.at(name).oid;
   joining_tables_.erase(name);
   tables_.restrict_to(position_.members);
-  coverage_ = slot_.coverage(tables_);
-  position_.publication = coverage_.text();
+  publication_coverage_ = slot_.coverage(tables_);
+  position_.publication = publication_coverage_.text();
 }
 
 // Members that no longer exist are forgotten only when other tables have joined. So a table that is renamed and then
 // renamed back is not taken for a new one.
 void PostgresReader::forget_dropped_members() {
-  const std::vector<std::string> present = tables_.matching();
+  const std::vector<std::string> present = tables_.matching_table_names();
   std::erase_if(position_.members,
                 [&](const auto& one) { return !std::binary_search(present.begin(), present.end(), one.first); });
   tables_.restrict_to(position_.members);

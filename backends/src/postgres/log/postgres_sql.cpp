@@ -11,13 +11,14 @@ namespace {
 
 /// The full id of the transaction that wrote the row `t`. Its xmin has only the low 32 bits, so this takes the newest
 /// id with those bits.
-constexpr const char* kWriterOfRow =
+constexpr const char* kRowXidExpression =
     "((SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) - "
     "((SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint) - t.xmin::text::bigint & 4294967295))";
 /// The number of the statement that wrote the row. cmin is overwritten when the row is locked or deleted, so such a row
 /// is sorted last in its transaction, where it can't overtake another.
-constexpr const char* kStatementOfRow = "CASE WHEN t.xmax::text = '0' THEN t.cmin::text::bigint ELSE 4294967296 END";
-constexpr std::string_view kFilesOfTable = R"(
+constexpr const char* kRowCommandIdExpression =
+    "CASE WHEN t.xmax::text = '0' THEN t.cmin::text::bigint ELSE 4294967296 END";
+constexpr std::string_view kTableFilenodesSql = R"(
 SELECT concat(pg_relation_filenode(own), ' ', (SELECT sum(pg_relation_filenode(relid)::bigint)
     FROM pg_partition_tree(own))) FROM to_regclass(?) AS own)";
 
@@ -32,8 +33,10 @@ logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
     return logs::Column{.name = {}, .type = type, .collation = {}, .nullable = false, .definition = type};
   };
   const std::string name = table.quoted_name();
-  return {{{kWriterOfRow, of_type("bigint")}, {kStatementOfRow, of_type("bigint")}, {"t.ctid", of_type("tid")}},
-          first_text(table.statements().get(kFilesOfTable).add(name)).value_or("")};
+  return {{{kRowXidExpression, of_type("bigint")},
+           {kRowCommandIdExpression, of_type("bigint")},
+           {"t.ctid", of_type("tid")}},
+          first_text(table.statements().get(kTableFilenodesSql).add(name)).value_or("")};
 }
 
 // SELECT FOR UPDATE would need the right to UPDATE, which the account of a source need not have.
@@ -71,20 +74,21 @@ SELECT /* report */ reason FROM (
 const logs::LogReader::Server& log_server() {
   static constexpr logs::LogReader::Server kServer{
       {.utc_type = "timestamptz",
-       .parameter_like = cast_parameter,
+       .typed_parameter_sql = cast_parameter,
        .holds_bytes = [](const logs::Column& column) { return dialect().may_hold_bytes(column); },
-       .own_schema = "SELECT current_schema()::text",
-       .tables_like = "SELECT /* report */ nspname || '.' || relname FROM pg_class JOIN pg_namespace "
-                      "ON pg_namespace.oid = relnamespace "
-                      "WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname LIKE ?",
-       .hides_rows = "SELECT row_security_active(to_regclass(?))",
-       .file_of_row = "concat(t.tableoid, '.', pg_relation_filenode(t.tableoid))",
+       .current_schema_query = "SELECT current_schema()::text",
+       .tables_like_query =
+           "SELECT /* report */ nspname || '.' || relname FROM pg_class JOIN pg_namespace "
+           "ON pg_namespace.oid = relnamespace "
+           "WHERE relkind IN ('r', 'p') AND NOT relispartition AND relpersistence <> 't' AND relname LIKE ?",
+       .row_security_query = "SELECT row_security_active(to_regclass(?))",
+       .row_file_expression = "concat(t.tableoid, '.', pg_relation_filenode(t.tableoid))",
        .order_of_writing = order_of_writing,
        .guard_deletion = guard_deletion},
       kRecordSql};
   return kServer;
 }
 
-std::string written_since_xid_sql(std::uint64_t xid) { return kWriterOfRow + (" >= " + std::to_string(xid)); }
+std::string written_since_xid_sql(std::uint64_t xid) { return kRowXidExpression + (" >= " + std::to_string(xid)); }
 
 }  // namespace waybill::postgres

@@ -6,7 +6,7 @@
 
 namespace waybill::postgres {
 
-inline constexpr std::string_view kNewTransaction = "SELECT pg_current_xact_id()::text::bigint";
+inline constexpr std::string_view kAssignXidSql = "SELECT pg_current_xact_id()::text::bigint";
 
 [[nodiscard]] const logs::LogReader::Server& log_server();
 /// Returns the condition that a row was written by a transaction with this id or a higher one.

@@ -16,15 +16,15 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::string_view kReaderLock = "SELECT pg_try_advisory_lock(1463899469, hashtext(?))";
-constexpr std::string_view kSlotIsFree =
+constexpr std::string_view kTryReaderLockSql = "SELECT pg_try_advisory_lock(1463899469, hashtext(?))";
+constexpr std::string_view kIsSlotInactiveSql =
     "SELECT NOT EXISTS (SELECT 1 FROM pg_replication_slots WHERE slot_name = ? AND active)";
-constexpr std::string_view kRelationName = R"(
+constexpr std::string_view kRelationNameSql = R"(
 SELECT pg_class.oid::bigint, nspname || '.' || relname
 FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace WHERE pg_class.oid = to_regclass(?))";
-constexpr std::string_view kRecordCameWithFiles =
+constexpr std::string_view kIsRecordFromDataFilesSql =
     "SELECT xmin::text = written_in FROM waybill_log_position WHERE slot = ?";
-constexpr std::string_view kOldestTransaction = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
+constexpr std::string_view kOldestRunningXidSql = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
 
 /// Asks for about a second, because the server frees a lock or a slot only some time after its holder has disconnected.
 bool poll_until_true(Connection& connection, std::string_view question, const std::string& slot) {
@@ -40,14 +40,15 @@ bool poll_until_true(Connection& connection, std::string_view question, const st
 // Behind a pooler no lock is taken, because it would stay in a session that the application gets next. The slot and the
 // position record still keep two readers apart there.
 bool take_reader_lock(Connection& connection, const std::string& slot) {
-  if (!connection.is_pooled() && !poll_until_true(connection, kReaderLock, slot)) return false;
-  (void)poll_until_true(connection, kSlotIsFree, slot);  // A slot that stays active is refused where it is used.
+  if (!connection.is_pooled() && !poll_until_true(connection, kTryReaderLockSql, slot)) return false;
+  (void)poll_until_true(connection, kIsSlotInactiveSql, slot);  // A slot that stays active is refused where it is used.
   return true;
 }
 
-void connect_for_log(std::optional<ReplicationConnection>& stream, const PostgresOptions& login, bool is_pooled) try {
+void open_replication_connection(std::optional<ReplicationConnection>& stream, const PostgresOptions& login,
+                                 bool is_pooled) try {
   stream.reset();
-  stream.emplace(login).run(kMarkAsRelay);
+  stream.emplace(login).run(kTakeRelayIdentityLockSql);
 } catch (const ServerError& error) {
   if (!is_pooled) throw;
   throw StorageError(ErrorCode::schema, std::string("the URL leads to a pooler, which does not pass on replication; "
@@ -68,18 +69,18 @@ PostgresReader::PostgresReader(PostgresOptions login, const logs::LogOptions& op
                                     std::to_string(logs::kLockIdleLimit.count()) + "s'",
                                 "begin a session");
   // With a pattern, a problem of a new table must not stop the others. Only the position tells which tables are new, so
-  // locate() checks the tables.
+  // locate_start_position() checks the tables.
   if (tables_.pattern().empty())
-    require_tables(record_.read().has_value());
+    require_tables(position_record_.read().has_value());
   else
     logs::require_no_error(slot_.server_requirements());
   if (!take_reader_lock(session(), slot_.name())) throw_log_in_use();
-  connect_for_log(stream_, login_, session().is_pooled());
+  open_replication_connection(stream_, login_, session().is_pooled());
   server_ = ServerIdentity::of(*stream_);
-  if (first_text(statements.get(kServerStart)) != server_.started)
+  if (first_text(statements.get(kServerStartTimeSql)) != server_.postmaster_start_time)
     throw StorageError(ErrorCode::unavailable, "the URL has led to two servers, as during a failover");
-  const std::string table = tables_.any().quoted_name();
-  for (const Query row(statements.get(kRelationName).add(table)); row->next();)
+  const std::string table = tables_.any_table().quoted_name();
+  for (const Query row(statements.get(kRelationNameSql).add(table)); row->next();)
     single_table_ = {row->count(0), std::string(row->text(1))};
 }
 
@@ -95,7 +96,7 @@ void PostgresReader::warn_of_unlogged_rows(const std::vector<Finding>& findings)
     if (one.name == "log-row-filter" || one.name == "log-foreign") warn(one.detail);
 }
 
-void PostgresReader::locate() {
+void PostgresReader::locate_start_position() {
   const ReplicationSlot::State state = slot_.state();
   if (!state.foreign_holder.empty())
     logs::require_no_error({foreign_holder_finding(slot_.name(), state.foreign_holder)});
@@ -109,23 +110,24 @@ void PostgresReader::locate() {
   const bool is_sought = !feed_.seek.empty() && feed_.seek != "table";
   const bool has_run = !position_.at.empty() && !is_sought;
   // A relay with a store in memory and without a record has no position, and continues from its slot alone.
-  const bool goes_on = has_run || (!recorded_position_ && !is_sought && !state.has_marker &&
-                                   (state.has_been_read || state.made_publication));
+  const bool goes_on = has_run || (!recorded_position_ && !is_sought && !state.has_marker_slot &&
+                                   (state.has_been_read || state.is_publication_ours));
   target_end_lsn_ = server_.end;
   std::string gap;
   is_sought ? seek(state) : void(gap = has_run ? follow_position(state) : begin_without_position(state));
-  if (position_.node != server_.started && !position_.node.empty()) position_.has_outlasted = gap.empty();
+  if (position_.node != server_.postmaster_start_time && !position_.node.empty())
+    position_.has_slot_survived_restart = gap.empty();
   if (!gap.empty()) recover_from_gap(gap);
-  if (is_sought || !gap.empty()) forget_deferred();
+  if (is_sought || !gap.empty()) discard_deferred_rows();
   position_.server = server_.text();
-  position_.node = server_.started;
+  position_.node = server_.postmaster_start_time;
   position_.version = major_version(session());
-  register_with_marker(state);
+  register_or_create_marker(state);
 
   if (state.is_invalidated) slot_.drop_slot();
   if (!tables_.pattern().empty())
     relations_.refresh_children();  // It tells which tables of the pattern have been detached.
-  choose_members(has_run && gap.empty());
+  choose_member_tables(has_run && gap.empty());
   const bool was_unpublished = publish() && !is_new;
   has_publication_gap_ = was_unpublished && goes_on && gap.empty();
   if (was_unpublished && !has_publication_gap_) {
@@ -133,40 +135,43 @@ void PostgresReader::locate() {
     if (!goes_on) read_up_to_lsn_ = std::max(read_up_to_lsn_, target_end_lsn_ = ServerIdentity::of(*stream_).end);
     await_open_transactions();
   }
-  position_.publication = has_publication_gap_ ? "0" : coverage_.text();
+  position_.publication = has_publication_gap_ ? "0" : publication_coverage_.text();
   if (position_.table_oid == 0 && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
   check_server();
-  slot_lsn_at_start_ = state.confirmed;
+  slot_lsn_at_start_ = state.confirmed_flush_lsn;
   read_up_to_lsn_ = std::max(read_up_to_lsn_, slot_lsn_at_start_);
   const std::string snapshot = is_new ? create_slot() : "";
-  if (!is_new && !state.fails_over && position_.version >= kFailoverSlotsFrom && !session().is_read_only())
+  if (!is_new && !state.is_failover_slot && position_.version >= kMinVersionForFailoverSlots &&
+      !session().is_read_only())
     stream_->run("ALTER_REPLICATION_SLOT \"" + slot_.name() + "\" (FAILOVER true)");
   if (position_.reads_existing) open_snapshot(snapshot);
 }
 
 std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
-  if (position_.node != server_.started && !position_.node.empty()) {
+  if (position_.node != server_.postmaster_start_time && !position_.node.empty()) {
     // Transaction ids are used again after a restore. The record's horizon is valid only if the record was restored
     // with the data files.
     const bool has_own_record =
-        recorded_position_ && record_.is_in_database() &&
-        first_integer(connection_->statements().get(kRecordCameWithFiles).add(slot_.name())) == 1;
-    if (recorded_position_ && !has_own_record) recorded_position_->horizon = recorded_position_->version = 0;
-    position_.horizon = recorded_position_ ? std::min(position_.horizon, recorded_position_->horizon) : 0;
+        recorded_position_ && position_record_.is_in_database() &&
+        first_integer(connection_->statements().get(kIsRecordFromDataFilesSql).add(slot_.name())) == 1;
+    if (recorded_position_ && !has_own_record)
+      recorded_position_->transaction_id_horizon = recorded_position_->version = 0;
+    position_.transaction_id_horizon =
+        recorded_position_ ? std::min(position_.transaction_id_horizon, recorded_position_->transaction_id_horizon) : 0;
   }
-  if (!position_.server.starts_with(server_.cluster + " ")) return follow_into_other_cluster(state);
+  if (!position_.server.starts_with(server_.system_identifier + " ")) return follow_into_other_cluster(state);
   if (timeline_of(position_) > server_.timeline && !feed_.adopts)
     refuse_other_server("it is of a later timeline, so this may be a former primary");
   const SharedHistory history = shared_history(position_, server_, wal_queries_for(login_, server_, slot_));
-  read_up_to_lsn_ = history.resume;
+  read_up_to_lsn_ = history.safe_resume_lsn;
   // A record in this database was written in this server's history, so its places are valid here.
-  if (recorded_position_ && record_.is_in_database()) {
+  if (recorded_position_ && position_record_.is_in_database()) {
     const Lsn delivered = recorded_position_->server == server_.text() ? parse_lsn(recorded_position_->at) : 0;
     read_up_to_lsn_ =
-        std::max(read_up_to_lsn_, std::min(std::max(delivered, recorded_release()), parse_lsn(position_.at)));
+        std::max(read_up_to_lsn_, std::min(std::max(delivered, recorded_confirmed_lsn()), parse_lsn(position_.at)));
   }
   if (history.has_diverged) {
-    note_divergence();
+    handle_lost_commits();
     warn("the database has lost commits that were read, as by a restore or a failover");
   }
   return gap_before_slot(state, history);
@@ -180,10 +185,11 @@ std::string PostgresReader::follow_into_other_cluster(const ReplicationSlot::Sta
   position_.transaction.clear();
   position_.publication.clear();
   if (earlier == 0) {
-    note_divergence();
-    position_.horizon = position_.table_oid = 0;
+    handle_lost_commits();
+    position_.transaction_id_horizon = position_.table_oid = 0;
   }
-  if (state.has_slot && !state.is_invalidated && earlier >= kFailoverSlotsFrom && earlier < major_version(session()))
+  if (state.has_slot && !state.is_invalidated && earlier >= kMinVersionForFailoverSlots &&
+      earlier < major_version(session()))
     return {};
   return "the database is in another cluster now, as after an upgrade or a restore from a dump";
 }
@@ -194,23 +200,24 @@ std::string PostgresReader::gap_before_slot(const ReplicationSlot::State& state,
     return "the server gave up " + slot + " and removed its log, as past max_slot_wal_keep_size";
   if (!state.has_slot) return slot + " is gone, as after a failover or pg_drop_replication_slot()";
   const Lsn known = std::max(history.known, read_up_to_lsn_);
-  if (!is_from_record_ && position_keeper_ == PositionKeeper::caller && !history.has_diverged)
-    return state.confirmed <= known
+  if (!is_position_from_record_ && position_keeper_ == PositionKeeper::caller && !history.has_diverged)
+    return state.confirmed_flush_lsn <= known
                ? ""
                : slot + " is ahead of the store's position, as after a restore of the store, or if it was made anew";
-  if (is_from_record_ && !position_.store.empty() && !position_.is_complete && state.confirmed > known)
+  if (is_position_from_record_ && !position_.store.empty() && !position_.is_complete &&
+      state.confirmed_flush_lsn > known)
     return "the store that was fed before had not delivered all that it had read";
   // Without a record, a slot that is ahead may just have been advanced by another relay, which is no gap.
   const bool can_tell = recorded_position_ || history.has_diverged;
-  return can_tell && state.restart > known ? slot + " begins behind the position, as if it was made anew" : "";
+  return can_tell && state.restart_lsn > known ? slot + " begins behind the position, as if it was made anew" : "";
 }
 
 // Without a position or a record, only the slot and the publication show whether a reader has run before.
 std::string PostgresReader::begin_without_position(const ReplicationSlot::State& state) {
-  if (recorded_position_ || state.has_marker || !feed_.seek.empty()) return {};
-  if (state.is_invalidated || (!state.has_slot && state.made_publication)) return gap_before_slot(state, {});
-  if (!state.has_slot || !(state.has_been_read || state.made_publication)) return {};
-  if (position_.reads_existing && !(state.made_publication && position_keeper_ == PositionKeeper::log))
+  if (recorded_position_ || state.has_marker_slot || !feed_.seek.empty()) return {};
+  if (state.is_invalidated || (!state.has_slot && state.is_publication_ours)) return gap_before_slot(state, {});
+  if (!state.has_slot || !(state.has_been_read || state.is_publication_ours)) return {};
+  if (position_.reads_existing && !(state.is_publication_ours && position_keeper_ == PositionKeeper::log))
     warn("slot " + slot_.name() + " has been read before, so the source goes on from it, and does not read the rows " +
          "that are in the table; `waybill consume URL --seek table` has it do that");
   position_.reads_existing = false;
@@ -222,7 +229,7 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
   if (const std::optional<Timestamp> time = parse_time(place)) {
     const bool is_in_log =
         *time >= SystemClock{}.now() || (position_.committed != Timestamp{} && *time > position_.committed);
-    if (!is_in_log && !tables_.any().has_create_time())
+    if (!is_in_log && !tables_.any_table().has_create_time())
       throw ConfigError("a slot can't go back, and the table has no create_time to find the rows since " + place +
                         "; `--seek table` reads them all");
     position_.reads_existing = !is_in_log;
@@ -230,17 +237,19 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
       read_up_to_lsn_ = std::min(parse_lsn(position_.at), target_end_lsn_);
   } else {
     if (place == "end") {
-      position_.horizon = static_cast<std::uint64_t>(connection_->statements().integer(kOldestTransaction));
+      position_.transaction_id_horizon =
+          static_cast<std::uint64_t>(connection_->statements().integer(kOldestRunningXidSql));
       target_end_lsn_ = end_of_log(session());
     }
     read_up_to_lsn_ = place == "end" ? target_end_lsn_ : parse_lsn(place);
     if (read_up_to_lsn_ == 0 || (place != "end" && place.find('/') == std::string::npos))
       throw ConfigError("'" + place + "' is no place in this log; give an LSN such as 0/16B3748, a time, end or table");
     if (read_up_to_lsn_ > target_end_lsn_) throw ConfigError("the log ends at " + lsn_text(target_end_lsn_));
-    if (place != "end" && (!state.has_slot || state.is_invalidated || read_up_to_lsn_ < state.confirmed))
-      throw ConfigError("a slot can't go back, and " + slot_.name() +
-                        (state.confirmed == 0 ? " is not there" : " is at " + lsn_text(state.confirmed)) +
-                        "; a time or `table` reads earlier rows from the table");
+    if (place != "end" && (!state.has_slot || state.is_invalidated || read_up_to_lsn_ < state.confirmed_flush_lsn))
+      throw ConfigError(
+          "a slot can't go back, and " + slot_.name() +
+          (state.confirmed_flush_lsn == 0 ? " is not there" : " is at " + lsn_text(state.confirmed_flush_lsn)) +
+          "; a time or `table` reads earlier rows from the table");
   }
   position_.transaction.clear();
   position_.publication.clear();
@@ -248,13 +257,13 @@ void PostgresReader::seek(const ReplicationSlot::State& state) {
 
 // Registers the reader. If no store and no record can keep the position, the marker slot remembers instead that the
 // existing rows are still to be read.
-void PostgresReader::register_with_marker(const ReplicationSlot::State& state) {
+void PostgresReader::register_or_create_marker(const ReplicationSlot::State& state) {
   const std::string refusal = register_reader();
-  has_marker_ = state.has_marker;
+  has_marker_slot_ = state.has_marker_slot;
   if (refusal.empty() || position_keeper_ == PositionKeeper::caller) return;
   // An existing record that can't be updated would send the next reader back to an old position.
-  if (recorded_position_) refuse_without_record(refusal);
-  const bool is_others = state.has_slot && !state.is_invalidated && !state.has_marker && position_.at.empty();
+  if (recorded_position_) throw_record_not_writable(refusal);
+  const bool is_others = state.has_slot && !state.is_invalidated && !state.has_marker_slot && position_.at.empty();
   if (position_.reads_existing && is_others && feed_.seek.empty()) {
     position_.reads_existing = false;
     warn(
@@ -262,15 +271,15 @@ void PostgresReader::register_with_marker(const ReplicationSlot::State& state) {
         "in waybill_log_position, since " +
         refusal + "; name a file with position_file=, or use `--seek table`");
   }
-  if (position_.reads_existing && !std::exchange(has_marker_, true)) slot_.create_marker();
+  if (position_.reads_existing && !std::exchange(has_marker_slot_, true)) slot_.create_marker_slot();
 }
 
 /// Returns whether inserts may have gone unpublished since the position.
 bool PostgresReader::publish() {
-  coverage_ = slot_.coverage(tables_);
-  if (coverage_.missing.empty()) return coverage_.is_later_than(position_.publication);
+  publication_coverage_ = slot_.coverage(tables_);
+  if (publication_coverage_.missing.empty()) return publication_coverage_.may_have_gap_since(position_.publication);
   change_schema(session(), [&] { slot_.publish(tables_); });
-  coverage_ = slot_.coverage(tables_);
+  publication_coverage_ = slot_.coverage(tables_);
   return true;
 }
 
@@ -279,7 +288,7 @@ bool PostgresReader::publish() {
 std::string PostgresReader::create_slot() try {
   const bool exports = position_.reads_existing;
   std::string options = exports ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
-  if (position_.version >= kFailoverSlotsFrom && !session().is_read_only())
+  if (position_.version >= kMinVersionForFailoverSlots && !session().is_read_only())
     options = std::string("(FAILOVER true, SNAPSHOT '") + (exports ? "export" : "nothing") + "')";
   const auto made = stream_->run("CREATE_REPLICATION_SLOT \"" + slot_.name() + "\" LOGICAL pgoutput " + options);
   slot_lsn_at_start_ = read_up_to_lsn_ = parse_lsn(made.at(1));
@@ -300,12 +309,12 @@ void PostgresReader::open_snapshot(const std::string& name) {
   const int socket = PQsocket(connection->handle());
   // If the table was replaced by a copy, all its rows have a new xmin, and the horizon can't select those of the gap.
   const bool is_replaced =
-      position_.table_oid != 0 && position_.table_oid != single_table_.oid && tables_.any().has_rising_ranks();
+      position_.table_oid != 0 && position_.table_oid != single_table_.oid && tables_.any_table().has_rising_ranks();
   if (is_replaced && position_.fills_gap) require_floors("the table was replaced by one that was not published");
-  const bool knows_gap = position_.horizon != 0 && !is_replaced;
-  read_table({std::move(connection), socket}, knows_gap ? written_since_xid_sql(position_.horizon) : "");
+  const bool knows_gap = position_.transaction_id_horizon != 0 && !is_replaced;
+  read_table({std::move(connection), socket}, knows_gap ? written_since_xid_sql(position_.transaction_id_horizon) : "");
   if (position_.fills_gap && tables_.pattern().empty()) position_.table_oid = single_table_.oid;
-  if (is_replaced) position_.horizon = 0;
+  if (is_replaced) position_.transaction_id_horizon = 0;
   if (!name.empty())
     stream_->run("IDENTIFY_SYSTEM");  // Any command ends the transaction that has exported the snapshot.
 }
@@ -314,9 +323,9 @@ void PostgresReader::open_snapshot(const std::string& name) {
 // must be taken after they have ended.
 void PostgresReader::await_open_transactions() {
   if (session().is_read_only()) return;
-  const std::int64_t newest = connection_->statements().integer(kNewTransaction);
+  const std::int64_t newest = connection_->statements().integer(kAssignXidSql);
   const Duration until = steady_time() + options_.settings.timeout * 4 / 5;
-  while (connection_->statements().integer(kOldestTransaction) < newest) {
+  while (connection_->statements().integer(kOldestRunningXidSql) < newest) {
     if (steady_time() >= until)
       throw StorageError(ErrorCode::busy,
                          "a new publication must wait for all open transactions, and one outlasts timeout=");

@@ -10,11 +10,12 @@ namespace waybill::postgres {
 namespace {
 
 using backends::enclosed;
-using logs::requirement;
+using logs::requirement_finding;
 
 // Columns that not all versions have are read through JSON. A marker is physical and has never held any log.
-// A relay of an earlier release does not take the lock of kMarkAsRelay, and is known only by its default name.
-constexpr std::string_view kSlotState = R"(
+// A relay of an earlier release does not take the lock of kTakeRelayIdentityLockSql, and is known only by its default
+// name.
+constexpr std::string_view kSlotStateSql = R"(
 SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
     confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
     total_txns > 0, to_jsonb(slots) ->> 'failover' = 'true',
@@ -23,12 +24,12 @@ SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots
         SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 1463899470 AND pg_locks.pid = active_pid))
 FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (slot_name)
 WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";
-constexpr std::string_view kPublicationComment =
+constexpr std::string_view kPublicationCommentSql =
     "SELECT COALESCE(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE pubname = ?";
 // A table is published if all relations that hold its rows are. A partition is published with its parent, but an
 // inheritance child is not, so the last column names such children of a table that is itself published. A child's
 // entry counts only if it came later than the child, and than its table's entry.
-constexpr std::string_view kCoverage = R"(
+constexpr std::string_view kPublicationCoverageSql = R"(
 WITH RECURSIVE /* report */ names AS (SELECT unnest(string_to_array(?, chr(10))) AS name),
 publication AS (SELECT xmin, * FROM pg_publication WHERE pubname = ?),
 listed AS (SELECT relid FROM publication, pg_get_publication_tables(pubname::text) WHERE NOT puballtables),
@@ -54,11 +55,11 @@ SELECT name, pubinsert AND has_any AND lacking IS NULL, publication.oid::bigint,
     COALESCE(CASE WHEN is_listed THEN lacking END, name)
 FROM tables LEFT JOIN publication ON true LEFT JOIN pg_publication_rel AS entry ON entry.oid = last ORDER BY name)";
 // The last column is a value for `publish` that adds inserts, and keeps what the publication's other subscribers get.
-constexpr std::string_view kPublicationKind = R"(
+constexpr std::string_view kPublicationSettingsSql = R"(
 SELECT pubinsert, puballtables,
     concat_ws(', ', 'insert', CASE WHEN pubupdate THEN 'update' END, CASE WHEN pubdelete THEN 'delete' END, 'truncate')
 FROM pg_publication WHERE pubname = ?)";
-constexpr std::string_view kPublishedAs = R"(
+constexpr std::string_view kPublishedFiltersSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
 SELECT DISTINCT pubname::text, to_jsonb(published) ->> 'rowfilter',
@@ -67,34 +68,34 @@ SELECT DISTINCT pubname::text, to_jsonb(published) ->> 'rowfilter',
 FROM pg_publication_tables AS published JOIN pg_namespace ON nspname = schemaname
 JOIN pg_class ON relnamespace = pg_namespace.oid AND relname = tablename
 WHERE pg_class.oid = ANY (ARRAY(TABLE family)))";
-constexpr std::string_view kOthersPublication = R"(
+constexpr std::string_view kForeignPublicationSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
 SELECT pubname::text FROM pg_publication
 WHERE EXISTS (SELECT FROM pg_get_publication_tables(pubname::text) WHERE relid IN (TABLE family))
     AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %')";
-constexpr std::string_view kReplicationSettings = R"(
+constexpr std::string_view kReplicationSettingsSql = R"(
 SELECT current_setting('wal_level'), quote_ident(current_user),
     rolsuper OR rolreplication OR EXISTS (
         SELECT FROM pg_roles AS other WHERE other.rolname = 'rds_replication' AND pg_has_role(other.oid, 'member')),
     current_setting('max_replication_slots')::bigint, (SELECT count(*) FROM pg_replication_slots)
 FROM pg_roles WHERE rolname = current_user)";
-constexpr std::string_view kTableAccess = R"(
+constexpr std::string_view kTableAccessSql = R"(
 SELECT quote_ident(current_user), has_table_privilege(oid, 'SELECT'), row_security_active(oid)
 FROM pg_class WHERE oid = to_regclass(?))";
-constexpr std::string_view kOutsideLog = R"(
+constexpr std::string_view kUnloggedOrForeignTablesSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
 SELECT oid::regclass::text, relkind = 'f' FROM pg_class
 WHERE oid = ANY (ARRAY(TABLE family)) AND (relkind = 'f' OR (relkind = 'r' AND relpersistence = 'u')))";
-constexpr std::string_view kMayPublish = R"(
+constexpr std::string_view kMayPublishSql = R"(
 SELECT pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE')
 FROM pg_class WHERE oid = to_regclass(?))";
-constexpr std::string_view kGeneratedColumns =
+constexpr std::string_view kGeneratedColumnsSql =
     "SELECT attname::text FROM pg_attribute WHERE attrelid = to_regclass(?) AND attgenerated <> ''";
-constexpr std::string_view kCreateMarker =
+constexpr std::string_view kCreateMarkerSlotSql =
     "SELECT 1 FROM pg_create_physical_replication_slot(?::text::name, false, false)";
-constexpr std::string_view kDropSlot =
+constexpr std::string_view kDropSlotSql =
     "SELECT pg_drop_replication_slot(slot_name)::text FROM pg_replication_slots WHERE slot_name = ?";
 
 }  // namespace
@@ -102,69 +103,71 @@ constexpr std::string_view kDropSlot =
 ReplicationSlot::ReplicationSlot(Statements& statements, const logs::LogOptions& options)
     : statements_(statements),
       name_(options.slot),
-      marker_(name_ + "_first"),
+      marker_slot_name_(name_ + "_first"),
       publication_(options.publication),
-      comment_("Waybill follows this publication with the slot " + name_),
-      reads_existing_(options.reads_existing) {}
+      publication_comment_("Waybill follows this publication with the slot " + name_),
+      reads_existing_rows_(options.reads_existing) {}
 
 ReplicationSlot::State ReplicationSlot::state() {
   State state;
-  for (const Query row(statements_.get(kSlotState).add(name_, name_, marker_)); row->next();) {
-    (row->integer(0) != 0 ? state.has_slot : state.has_marker) = true;
+  for (const Query row(statements_.get(kSlotStateSql).add(name_, name_, marker_slot_name_)); row->next();) {
+    (row->integer(0) != 0 ? state.has_slot : state.has_marker_slot) = true;
     if (row->integer(0) == 0) continue;
     if (row->integer(4) == 0)
       throw StorageError(ErrorCode::schema,
                          "slot " + name_ + " is for another database or plugin than pgoutput; name another with slot=");
     state.is_active = row->integer(1) != 0;
     state.is_invalidated = row->integer(2) != 0;
-    state.confirmed = parse_lsn(row->text(3));
-    state.restart = parse_lsn(row->text(5));
+    state.confirmed_flush_lsn = parse_lsn(row->text(3));
+    state.restart_lsn = parse_lsn(row->text(5));
     state.has_been_read = row->integer(6) != 0;
-    state.fails_over = row->integer(7) != 0;
+    state.is_failover_slot = row->integer(7) != 0;
     state.foreign_holder = row->text(8);
   }
-  const std::optional<std::string> comment = first_text(statements_.get(kPublicationComment).add(publication_));
+  const std::optional<std::string> comment = first_text(statements_.get(kPublicationCommentSql).add(publication_));
   state.has_publication = comment.has_value();
-  state.made_publication = comment == comment_;
+  state.is_publication_ours = comment == publication_comment_;
   return state;
 }
 
-std::string ReplicationSlot::Coverage::text() const {
-  return std::to_string(mark[0]) + ' ' + std::to_string(mark[1]) + ' ' + std::to_string(mark[2]);
+std::string ReplicationSlot::PublicationCoverage::text() const {
+  return std::to_string(catalog_fingerprint[0]) + ' ' + std::to_string(catalog_fingerprint[1]) + ' ' +
+         std::to_string(catalog_fingerprint[2]);
 }
 
 // One table of a pattern may have been dropped, so a lower OID or count is no sign of a gap.
-bool ReplicationSlot::Coverage::is_later_than(std::string_view earlier) const {
+bool ReplicationSlot::PublicationCoverage::may_have_gap_since(std::string_view earlier) const {
   if (earlier.empty()) return false;
   std::array<std::uint64_t, 3> then{};
   for (std::uint64_t& one : then) one = detail::parse_number<std::uint64_t>(detail::cut_word(earlier)).value_or(0);
-  return mark[0] != then[0] || mark[1] > then[1] || mark[2] > then[2];
+  return catalog_fingerprint[0] != then[0] || catalog_fingerprint[1] > then[1] || catalog_fingerprint[2] > then[2];
 }
 
-ReplicationSlot::Coverage ReplicationSlot::coverage(logs::LogTables& tables) {
+ReplicationSlot::PublicationCoverage ReplicationSlot::coverage(logs::LogTables& tables) {
   std::vector<std::string> names;
   for (const std::string& name : tables.names())
-    names.push_back(name.empty() ? tables.any().quoted_name() : dialect().quoted_table(name));
+    names.push_back(name.empty() ? tables.any_table().quoted_name() : dialect().quoted_table(name));
   const std::string list = backends::list_of(names, "\n");
-  Coverage all;
-  for (const Query row(statements_.get(kCoverage).add(list, publication_)); row->next();) {
+  PublicationCoverage all;
+  for (const Query row(statements_.get(kPublicationCoverageSql).add(list, publication_)); row->next();) {
     if (row->integer(1) == 0)
       for (std::string& one : backends::split_at(row->text(6), "\n")) all.missing.push_back(std::move(one));
-    if (row->count(3) >= all.mark[1]) all.since = static_cast<std::uint32_t>(row->count(5));
-    all.mark = {row->count(2), std::max(all.mark[1], row->count(3)), all.mark[2] + row->count(4)};
+    if (row->count(3) >= all.catalog_fingerprint[1]) all.since = static_cast<std::uint32_t>(row->count(5));
+    all.catalog_fingerprint = {row->count(2), std::max(all.catalog_fingerprint[1], row->count(3)),
+                               all.catalog_fingerprint[2] + row->count(4)};
   }
   return all;
 }
 
 // A new publication has no updates or deletes. With them, the application's UPDATE and DELETE would fail on a table
 // without a replica identity.
-std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_publication) const {
+std::string ReplicationSlot::publishing_sql(const PublicationCoverage& coverage, bool has_publication) const {
   const std::string name = enclosed(publication_, '"');
   const std::string tables = backends::list_of(coverage.missing);
   if (!has_publication)
     return "CREATE PUBLICATION " + name + " FOR TABLE " + tables +
            " WITH (publish = 'insert, truncate', publish_via_partition_root = true)";
-  for (const Query row(statements_.get(kPublicationKind).add(publication_)); row->next();) {
+  for (const Query row(statements_.get(kPublicationSettingsSql).add(publication_)); row->next();) {
     if (row->integer(0) == 0)
       return "ALTER PUBLICATION " + name + " SET (publish = '" + std::string(row->text(2)) + "')";
     // A publication of all tables can lack only a partition, whose rows it publishes under the name of their root.
@@ -174,11 +177,12 @@ std::string ReplicationSlot::publishing_sql(const Coverage& coverage, bool has_p
 }
 
 void ReplicationSlot::publish(logs::LogTables& tables) {
-  const Coverage covered = coverage(tables);
+  const PublicationCoverage covered = coverage(tables);
   if (covered.missing.empty()) return;
   const State now = state();
   if (now.has_publication) logs::require_no_error({publication_finding(tables, now, true)});
-  const std::string comment = "; COMMENT ON PUBLICATION " + enclosed(publication_, '"') + " IS " + literal(comment_);
+  const std::string comment =
+      "; COMMENT ON PUBLICATION " + enclosed(publication_, '"') + " IS " + literal(publication_comment_);
   statements_.driver().execute(publishing_sql(covered, now.has_publication) + comment, "publish the table");
 }
 
@@ -186,33 +190,35 @@ Finding ReplicationSlot::publication_finding(logs::LogTables& tables, const Stat
   const std::string subject = "publication " + publication_;
   // The slot decodes each change with the catalogue of its time, so a new publication would skip what it holds.
   if (now.has_slot && !now.has_publication && !is_known) {
-    const std::string table = tables.any().quoted_name();
-    if (const auto other = first_text(statements_.get(kOthersPublication).add(table)))
-      return requirement(false, "log-publication", "slot " + name_ + " is there, but " + subject + " is not",
-                         "name the slot's own, as with publication=" + *other +
-                             ", or else as the table's owner: " + publishing_sql(coverage(tables), false));
+    const std::string table = tables.any_table().quoted_name();
+    if (const auto other = first_text(statements_.get(kForeignPublicationSql).add(table)))
+      return requirement_finding(false, "log-publication", "slot " + name_ + " is there, but " + subject + " is not",
+                                 "name the slot's own, as with publication=" + *other +
+                                     ", or else as the table's owner: " + publishing_sql(coverage(tables), false));
   }
-  const Coverage covered = coverage(tables);
-  if (covered.missing.empty()) return requirement(true, "log-publication", subject + " has the table's inserts", {});
+  const PublicationCoverage covered = coverage(tables);
+  if (covered.missing.empty())
+    return requirement_finding(true, "log-publication", subject + " has the table's inserts", {});
   const auto may_publish = [&](const auto& table) {
-    return first_integer(statements_.get(kMayPublish).add(table)) == 1;
+    return first_integer(statements_.get(kMayPublishSql).add(table)) == 1;
   };
-  const bool can_mend = (!now.has_publication || now.made_publication) &&
+  const bool can_mend = (!now.has_publication || now.is_publication_ours) &&
                         std::all_of(covered.missing.begin(), covered.missing.end(), may_publish);
-  return requirement(can_mend, "log-publication",
-                     subject + (now.has_publication ? " lacks the inserts of " + covered.missing[0] : " is not there") +
-                         (can_mend ? " yet; the source sees to that" : ""),
-                     "as the table's owner: " + publishing_sql(covered, now.has_publication));
+  return requirement_finding(
+      can_mend, "log-publication",
+      subject + (now.has_publication ? " lacks the inserts of " + covered.missing[0] : " is not there") +
+          (can_mend ? " yet; the source sees to that" : ""),
+      "as the table's owner: " + publishing_sql(covered, now.has_publication));
 }
 
 void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vector<Finding>& findings) {
   const std::string name = table.quoted_name();
   const auto refuse = [&](const char* finding, std::string seen, std::string advice) {
-    findings.push_back(requirement(false, finding, std::move(seen), std::move(advice)));
+    findings.push_back(requirement_finding(false, finding, std::move(seen), std::move(advice)));
   };
-  for (const Query row(statements_.get(kTableAccess).add(name)); row->next();) {
+  for (const Query row(statements_.get(kTableAccessSql).add(name)); row->next();) {
     const std::string role(row->text(0));
-    if (reads_existing_ && row->integer(1) == 0)
+    if (reads_existing_rows_ && row->integer(1) == 0)
       refuse("log-rights", role + " may not read the rows that are in the table",
              "GRANT SELECT ON " + name + " TO " + role);
     if (row->integer(2) != 0)
@@ -221,7 +227,7 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
                               ", and can't see whether a delayed row was deleted",
                           "ALTER ROLE " + role + " BYPASSRLS"});
   }
-  for (const Query row(statements_.get(kOutsideLog).add(name)); row->next();) {
+  for (const Query row(statements_.get(kUnloggedOrForeignTablesSql).add(name)); row->next();) {
     const std::string part(row->text(0));
     if (row->integer(1) == 0)
       refuse("log-table", part + " is not logged", "ALTER TABLE " + part + " SET LOGGED");
@@ -230,12 +236,12 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
                           part + " is a foreign table, so the log lacks its rows",
                           "if it gets new events, follow its own server too"});
   }
-  for (const std::string& column : backends::texts_of(statements_.get(kGeneratedColumns).add(name)))
-    if (table.uses(column))
+  for (const std::string& column : backends::texts_of(statements_.get(kGeneratedColumnsSql).add(name)))
+    if (table.uses_column(column))
       refuse("log-columns", "column " + column + " is generated, so the log lacks it",
              "map what it is computed from, as with a path or a constant");
   const std::string cure = "give the source a publication of the whole table with publication=, or leave that out";
-  for (const Query row(statements_.get(kPublishedAs).add(name)); row->next();) {
+  for (const Query row(statements_.get(kPublishedFiltersSql).add(name)); row->next();) {
     if (row->text(0) != publication_) continue;
     if (!row->is_null(1))
       findings.push_back({Finding::Level::warning, "log-row-filter",
@@ -243,7 +249,8 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
                           cure});
     const std::vector<std::string> listed = backends::split_at(row->text(2), "\n");
     for (const logs::Column& column : table.facts().columns)
-      if (!listed.empty() && table.uses(column.name) && std::count(listed.begin(), listed.end(), column.name) == 0)
+      if (!listed.empty() && table.uses_column(column.name) &&
+          std::count(listed.begin(), listed.end(), column.name) == 0)
         refuse("log-column-list", "publication " + publication_ + " lacks the column " + column.name, cure);
   }
 }
@@ -251,18 +258,18 @@ void ReplicationSlot::add_table_findings(const logs::LogTable& table, std::vecto
 std::vector<Finding> ReplicationSlot::server_requirements() {
   const State now = state();
   std::vector<Finding> findings;
-  for (const Query row(statements_.get(kReplicationSettings)); row->next();) {
+  for (const Query row(statements_.get(kReplicationSettingsSql)); row->next();) {
     const std::string level(row->text(0));
     const std::string role(row->text(1));
     const bool replicates = row->integer(2) != 0;
-    findings = {requirement(level == "logical", "log-level", "wal_level is " + level,
-                            "ALTER SYSTEM SET wal_level = logical, and restart the server"),
-                requirement(replicates, "log-rights", role + (replicates ? " may" : " may not") + " replicate",
-                            "ALTER ROLE " + role + " REPLICATION")};
+    findings = {requirement_finding(level == "logical", "log-level", "wal_level is " + level,
+                                    "ALTER SYSTEM SET wal_level = logical, and restart the server"),
+                requirement_finding(replicates, "log-rights", role + (replicates ? " may" : " may not") + " replicate",
+                                    "ALTER ROLE " + role + " REPLICATION")};
     if (!now.has_slot && row->integer(4) >= row->integer(3))
-      findings.push_back(requirement(false, "log-slots", "a new source needs a free replication slot",
-                                     "ALTER SYSTEM SET max_replication_slots = " + std::to_string(row->integer(4) + 2) +
-                                         ", and restart the server"));
+      findings.push_back(requirement_finding(false, "log-slots", "a new source needs a free replication slot",
+                                             "ALTER SYSTEM SET max_replication_slots = " +
+                                                 std::to_string(row->integer(4) + 2) + ", and restart the server"));
   }
   return findings;
 }
@@ -276,26 +283,28 @@ std::vector<Finding> ReplicationSlot::requirements(logs::LogTables& tables, bool
   return findings;
 }
 
-void ReplicationSlot::create_marker() { (void)first_integer(statements_.get(kCreateMarker).add(marker_)); }
-
-// Somebody else's slot may have the marker's name.
-void ReplicationSlot::drop_marker() {
-  if (state().has_marker) (void)first_text(statements_.get(kDropSlot).add(marker_));
+void ReplicationSlot::create_marker_slot() {
+  (void)first_integer(statements_.get(kCreateMarkerSlotSql).add(marker_slot_name_));
 }
 
-void ReplicationSlot::drop_slot() { (void)first_text(statements_.get(kDropSlot).add(name_)); }
+// Somebody else's slot may have the marker's name.
+void ReplicationSlot::drop_marker_slot() {
+  if (state().has_marker_slot) (void)first_text(statements_.get(kDropSlotSql).add(marker_slot_name_));
+}
+
+void ReplicationSlot::drop_slot() { (void)first_text(statements_.get(kDropSlotSql).add(name_)); }
 
 std::vector<std::string> ReplicationSlot::remove() {
   const State before = state();
   std::vector<std::string> removed;
   drop_slot();
   if (before.has_slot) removed.push_back("slot " + name_);
-  if (before.made_publication) {
+  if (before.is_publication_ours) {
     statements_.driver().execute("DROP PUBLICATION " + enclosed(publication_, '"'), "drop the publication");
     removed.push_back("publication " + publication_);
   }
-  drop_marker();
-  if (before.has_marker) removed.push_back("slot " + marker_);
+  drop_marker_slot();
+  if (before.has_marker_slot) removed.push_back("slot " + marker_slot_name_);
   return removed;
 }
 

@@ -6,9 +6,9 @@
 namespace waybill::postgres {
 namespace {
 
-constexpr std::int64_t kMuchLog = std::int64_t{1} << 30;
+constexpr std::int64_t kRetainedWalWarningBytes = std::int64_t{1} << 30;
 
-constexpr std::string_view kHeldLog = R"(
+constexpr std::string_view kRetainedWalSql = R"(
 SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
     current_setting('max_slot_wal_keep_size'),
     EXISTS (SELECT FROM pg_publication WHERE
@@ -16,9 +16,10 @@ SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
 FROM pg_replication_slots, CAST(COALESCE(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
     ELSE pg_current_wal_lsn() END - restart_lsn, 0) AS bigint) AS held
 WHERE database = current_database() ORDER BY slot_name)";
-constexpr std::string_view kAnyStandbyCounts = "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
+constexpr std::string_view kHasWildcardSyncStandbySql =
+    "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
 // Every role sees the names of other sessions' applications, and their databases. A standby's sender has none.
-constexpr std::string_view kTopology = R"(
+constexpr std::string_view kReplicationTopologySql = R"(
 SELECT /* report */ EXISTS (SELECT FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'),
     (SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity AS sender USING (pid) WHERE sender.datid IS NULL),
     COALESCE(current_setting('synchronized_standby_slots', true), ''), current_database()::text)";
@@ -33,8 +34,8 @@ std::string unread_slot_advice(const std::string& slot, bool is_waybills) {
          " in the database's URL (docs/recipes/replace-debezium.md)";
 }
 
-void add_held_log(Statements& statements, const std::string& name, std::vector<Finding>& findings) {
-  for (const Query row(statements.get(kHeldLog)); row->next();) {
+void add_retained_wal_findings(Statements& statements, const std::string& name, std::vector<Finding>& findings) {
+  for (const Query row(statements.get(kRetainedWalSql)); row->next();) {
     const std::string slot(row->text(0));
     const bool is_active = row->integer(1) != 0;
     const std::string seen = "slot " + slot + " holds " + std::string(row->text(4)) + " of log, and " +
@@ -47,7 +48,7 @@ void add_held_log(Statements& statements, const std::string& name, std::vector<F
       findings.push_back({Finding::Level::error, "log-slot",
                           "the server has given up slot " + slot + ", and removed its log",
                           "start the source: it reports the loss, and begins again"});
-    else if (row->integer(3) < kMuchLog)
+    else if (row->integer(3) < kRetainedWalWarningBytes)
       findings.push_back({Finding::Level::ok, "log-slot", seen, {}});
     else
       findings.push_back({Finding::Level::warning, "log-slot",
@@ -57,8 +58,8 @@ void add_held_log(Statements& statements, const std::string& name, std::vector<F
 }
 
 // Patroni's settings can't be seen from SQL. Only a slot that has survived shows that it is configured as permanent.
-Finding patroni_finding(const std::string& slot, std::string_view database, bool has_outlasted) {
-  if (has_outlasted)
+Finding patroni_finding(const std::string& slot, std::string_view database, bool has_slot_survived_restart) {
+  if (has_slot_survived_restart)
     return {
         Finding::Level::ok, "log-failover", "Patroni has kept slot " + slot + " through a restart or a failover", {}};
   return {Finding::Level::warning, "log-failover",
@@ -92,23 +93,24 @@ Finding foreign_holder_finding(const std::string& slot, const std::string& forei
           "stop that program, or give this source another slot="};
 }
 
-std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_outlasted) {
+std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_slot_survived_restart) {
   Statements& statements = connection.statements();
   std::vector<Finding> findings;
-  if (statements.integer(kAnyStandbyCounts) != 0)
+  if (statements.integer(kHasWildcardSyncStandbySql) != 0)
     findings.push_back({Finding::Level::warning, "log-synchronous",
                         "synchronous_standby_names has *, so the source may acknowledge commits in a standby's place",
                         "list the standbys by their names in synchronous_standby_names"});
-  add_held_log(statements, slot.name(), findings);
+  add_retained_wal_findings(statements, slot.name(), findings);
   if (const std::string foreign_holder = slot.state().foreign_holder; !foreign_holder.empty()) {
     findings.push_back(foreign_holder_finding(slot.name(), foreign_holder));
     findings.back().level = Finding::Level::warning;  // Before a takeover, the connector still runs.
   }
-  for (const Query row(statements.get(kTopology)); row->next();) {
+  for (const Query row(statements.get(kReplicationTopologySql)); row->next();) {
     if (row->integer(0) != 0)
-      findings.push_back(patroni_finding(slot.name(), row->text(3), has_outlasted));
+      findings.push_back(patroni_finding(slot.name(), row->text(3), has_slot_survived_restart));
     else if (row->integer(1) != 0)
-      findings.push_back(standby_finding(slot.name(), major_version(connection) >= kFailoverSlotsFrom, row->text(2)));
+      findings.push_back(
+          standby_finding(slot.name(), major_version(connection) >= kMinVersionForFailoverSlots, row->text(2)));
   }
   return findings;
 }

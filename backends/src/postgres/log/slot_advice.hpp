@@ -6,8 +6,9 @@
 namespace waybill::postgres {
 
 /// Tells how much log the slot holds, which other slots hold log without being read, and what would make the slot
-/// survive a failover. `has_outlasted` is LogPosition::has_outlasted. Throws StorageError.
-[[nodiscard]] std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot, bool has_outlasted);
+/// survive a failover. `has_slot_survived_restart` is LogPosition::has_slot_survived_restart. Throws StorageError.
+[[nodiscard]] std::vector<Finding> slot_advice(Connection& connection, ReplicationSlot& slot,
+                                               bool has_slot_survived_restart);
 
 /// Reports that a program other than a relay reads the slot. `foreign_holder` comes from ReplicationSlot::State.
 [[nodiscard]] Finding foreign_holder_finding(const std::string& slot, const std::string& foreign_holder);

@@ -15,7 +15,7 @@ Lsn end_of_timeline(std::uint64_t timeline, const std::string& history) {
   return 0;
 }
 
-std::optional<Begin> first_transaction(Lsn commit, const PostgresOptions& login, const ReplicationSlot& slot) {
+std::optional<BeginMessage> first_transaction(Lsn commit, const PostgresOptions& login, const ReplicationSlot& slot) {
   ReplicationConnection connection(login);
   connection.stream(slot.name(), slot.publication(), commit);
   for (;;) {
@@ -38,7 +38,7 @@ std::optional<Begin> first_transaction(Lsn commit, const PostgresOptions& login,
 ServerIdentity ServerIdentity::of(ReplicationConnection& connection) {
   const std::vector<std::string> system = connection.run("IDENTIFY_SYSTEM");
   return {system.at(0), detail::parse_number<std::uint64_t>(system.at(1)).value_or(0), parse_lsn(system.at(2)),
-          connection.run(kServerStart).at(0)};
+          connection.run(kServerStartTimeSql).at(0)};
 }
 
 std::uint64_t timeline_of(const logs::LogPosition& position) {
@@ -59,21 +59,21 @@ SharedHistory shared_history(const logs::LogPosition& position, const ServerIden
     return {std::min(at, fork), std::min(at, fork), last != 0 && fork <= last};
   }
   // A position of version 0.2 does not say since when its server had run.
-  const bool has_run_since = position.node == server.started || position.node.empty();
+  const bool has_run_since = position.node == server.postmaster_start_time || position.node.empty();
   if (has_run_since && at <= server.end) return {at, at};
   // A server that was restored from a copy of its disk has the same timeline, and its log may have grown past the
   // position again.
   if (last >= server.end) return {0, 0, true};
   const ReplicationSlot::State state = ask.slot();
-  if (!state.has_slot || state.is_invalidated || last < state.confirmed || position.committed == Timestamp{})
+  if (!state.has_slot || state.is_invalidated || last < state.confirmed_flush_lsn || position.committed == Timestamp{})
     return {at, 0};
-  const std::optional<Begin> begin = ask.first_transaction(last);
+  const std::optional<BeginMessage> begin = ask.first_transaction(last);
   const bool is_same = begin && begin->commit == last && kServerEpoch + Duration{begin->time} == position.committed;
   return is_same ? SharedHistory{at, last} : SharedHistory{0, 0, true};
 }
 
 // A position from before a gap says nothing of the slot as it is now.
-bool may_release(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first) {
+bool may_advance_slot(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first) {
   return !safe.reads_existing && !current.reads_existing && safe.node == current.node && parse_lsn(safe.at) >= first;
 }
 

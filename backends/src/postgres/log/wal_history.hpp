@@ -11,23 +11,23 @@
 namespace waybill::postgres {
 
 struct ServerIdentity {
-  std::string cluster;
+  std::string system_identifier;
   std::uint64_t timeline;
-  Lsn end;              ///< The end of the log that is flushed.
-  std::string started;  ///< The time at which the server was started.
+  Lsn end;                            ///< The end of the log that is flushed.
+  std::string postmaster_start_time;  ///< The time at which the server was started.
 
   [[nodiscard]] static ServerIdentity of(ReplicationConnection& connection);
   /// Returns the text of LogPosition::server.
-  [[nodiscard]] std::string text() const { return cluster + " timeline " + std::to_string(timeline); }
+  [[nodiscard]] std::string text() const { return system_identifier + " timeline " + std::to_string(timeline); }
 };
 
-/// The query returns ServerIdentity::started.
-inline constexpr const char* kServerStart = "SELECT extract(epoch FROM pg_postmaster_start_time())::text";
+/// The query returns ServerIdentity::postmaster_start_time.
+inline constexpr const char* kServerStartTimeSql = "SELECT extract(epoch FROM pg_postmaster_start_time())::text";
 
 /// What a server's log has in common with the one that was read.
 struct SharedHistory {
   Lsn known{0};              ///< Up to this place, the server's log has no row that was not read.
-  Lsn resume{0};             ///< It is safe to go on from here, or from the slot if that is further.
+  Lsn safe_resume_lsn{0};    ///< It is safe to go on from here, or from the slot if that is further.
   bool has_diverged{false};  ///< Rows were read that this log does not have.
 };
 
@@ -37,7 +37,7 @@ struct WalServerQueries {
   std::function<ReplicationSlot::State()> slot;
   /// Returns the first transaction that the slot sends from this place on, or nullopt if it passes the place without
   /// sending one.
-  std::function<std::optional<Begin>(Lsn)> first_transaction;
+  std::function<std::optional<BeginMessage>(Lsn)> first_transaction;
 };
 
 /// The result refers to its arguments, and its functions throw StorageError.
@@ -48,7 +48,7 @@ struct WalServerQueries {
                                            const WalServerQueries& ask);
 /// Returns whether the slot may advance to the position `safe`, whose events are stored or delivered. `current` is the
 /// reader's position, and `first` is where the slot was when the reader started.
-[[nodiscard]] bool may_release(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first);
+[[nodiscard]] bool may_advance_slot(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first);
 [[nodiscard]] std::uint64_t timeline_of(const logs::LogPosition& position);
 
 }  // namespace waybill::postgres

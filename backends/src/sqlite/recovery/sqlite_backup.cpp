@@ -52,7 +52,7 @@ BackupFacts copy_store(SqliteOptions from, const std::string& to, const std::str
 }
 
 /// Throws `busy` if a program has the file open. Closing the handle moves a leftover WAL into the file.
-void require_unused(const std::string& path) {
+void require_not_open_elsewhere(const std::string& path) {
   const BareHandle handle = open_bare(path);
   // The result is ignored, since the file may be damaged.
   sqlite3_exec(handle.get(), "SELECT count(*) FROM sqlite_schema", nullptr, nullptr, nullptr);
@@ -63,7 +63,7 @@ void require_unused(const std::string& path) {
 }
 
 /// Gives the draft the owner and mode of the old file, or else of its mark file or its folder.
-void inherit_access(const std::string& path, const std::string& draft) {
+void inherit_owner_and_mode(const std::string& path, const std::string& draft) {
   struct stat model {};
   if (::stat(path.c_str(), &model) != 0 && ::stat((path + "-mark").c_str(), &model) != 0) {
     if (::stat(std::filesystem::path(path).parent_path().c_str(), &model) != 0) return;
@@ -75,7 +75,7 @@ void inherit_access(const std::string& path, const std::string& draft) {
 }
 
 /// Renames the old file and its WAL, which would be replayed into the new one. The mark stays, with the highest id.
-std::string keep_replaced(const std::string& path) {
+std::string rename_replaced_store(const std::string& path) {
   std::string name;
   for (int number = 1; name.empty() || is_on_disk(name) || is_on_disk(name + "-wal"); ++number)
     name = path + ".replaced-" + std::to_string(number);
@@ -93,14 +93,14 @@ std::string keep_replaced(const std::string& path) {
 
 std::optional<std::string> backup_time(Statements& statements) { return notes::kBackup.find(statements); }
 
-void take_backup_into_use(Store& store) {
+void activate_restored_backup(Store& store) {
   if (!backup_time(store.rows())) return;
   const std::string words = store.write("restore", [&]() -> std::string {
     Statements& statements = store.connection().statements();
     const std::optional<std::string> taken = backup_time(statements);
     if (!taken) return {};  // Another connection was first.
     statements.named("forget_note").add(notes::kBackup.name, *taken).run();
-    backends::renumber_lost_keys(statements, store.now());
+    backends::renumber_keys_after_restore(statements, store.now());
     const std::int64_t last = last_event_id(statements);
     const std::int64_t known = store.session().mark.value();
     if (known <= last) return record_restore(statements, store.now(), *taken);
@@ -123,7 +123,7 @@ namespace waybill {
 
 BackupFacts back_up(const SqliteOptions& store, const BackupFile& file) {
   sqlite::require_not_a_store_file(store.path, file.path);
-  backends::DraftFile draft(file);
+  backends::AtomicFileWriter draft(file);
   if (sqlite::is_on_disk(sqlite::real_path_of(file.path) + "-wal"))
     throw StorageError(ErrorCode::invalid,
                        "'" + file.path + "' has a WAL beside it, as a database in use has; choose another name");
@@ -137,14 +137,14 @@ BackupFacts restore(const SqliteOptions& store, const BackupFile& file) {
   sqlite::require_not_a_store_file(store.path, file.path);
   if (::access(file.path.c_str(), R_OK) != 0) backends::throw_file_error("read", file.path);
   const std::string path = sqlite::real_path_of(store.path);
-  backends::DraftFile draft({path, file.replace});
+  backends::AtomicFileWriter draft({path, file.replace});
   SqliteOptions options = store;
   options.path = file.path;
   BackupFacts facts = sqlite::copy_store(options, draft.path(), "");
-  sqlite::inherit_access(path, draft.path());
+  sqlite::inherit_owner_and_mode(path, draft.path());
   // Without `replace`, a store that has appeared meanwhile stays in its place, and publish() refuses.
-  if (file.replace && sqlite::is_on_disk(path)) sqlite::require_unused(path);
-  if (file.replace || !sqlite::is_on_disk(path)) facts.set_aside = sqlite::keep_replaced(path);
+  if (file.replace && sqlite::is_on_disk(path)) sqlite::require_not_open_elsewhere(path);
+  if (file.replace || !sqlite::is_on_disk(path)) facts.set_aside = sqlite::rename_replaced_store(path);
   draft.publish();
   options.path = store.path;
   options.mode = OpenMode::create;  // The backup may have an older schema version.

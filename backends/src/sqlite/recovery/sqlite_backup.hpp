@@ -9,6 +9,6 @@ namespace waybill::sqlite {
 /// Returns when this backup was taken, or nullopt if the file is not a backup or is in use as a store already.
 [[nodiscard]] std::optional<std::string> backup_time(Statements& statements);
 /// Turns a backup into the store when it is opened for writing, and logs the ids that it lacks and will not reuse.
-void take_backup_into_use(Store& store);
+void activate_restored_backup(Store& store);
 
 }  // namespace waybill::sqlite

@@ -16,22 +16,22 @@ namespace {
 /// Keeps one snapshot of the file. Unlike a query, its pragma loads no definition.
 class Snapshot {
  public:
-  explicit Snapshot(sqlite3* db) : db_(db), is_own_(sqlite3_get_autocommit(db) != 0) {
-    code_ =
-        sqlite3_exec(db, is_own_ ? "BEGIN; PRAGMA schema_version" : "PRAGMA schema_version", nullptr, nullptr, nullptr);
+  explicit Snapshot(sqlite3* db) : db_(db), owns_transaction_(sqlite3_get_autocommit(db) != 0) {
+    result_code_ = sqlite3_exec(db, owns_transaction_ ? "BEGIN; PRAGMA schema_version" : "PRAGMA schema_version",
+                                nullptr, nullptr, nullptr);
   }
   ~Snapshot() {
-    if (is_own_) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
+    if (owns_transaction_) sqlite3_exec(db_, "ROLLBACK", nullptr, nullptr, nullptr);
   }
   Snapshot(const Snapshot&) = delete;
   Snapshot& operator=(const Snapshot&) = delete;
 
-  [[nodiscard]] int code() const noexcept { return code_; }
+  [[nodiscard]] int code() const noexcept { return result_code_; }
 
  private:
   sqlite3* db_;
-  bool is_own_;
-  int code_{SQLITE_OK};
+  bool owns_transaction_;
+  int result_code_{SQLITE_OK};
 };
 
 /// SQLite also refuses an intact header that names a later version of the file format.
@@ -48,7 +48,7 @@ Damage damage_of_refused_file(sqlite3* db, int code) {
 
 // Returns how an index disagrees with its table, or nothing. That finds a page which the disk has reverted to an older
 // version, and which is valid in itself. The pragma also reports violated constraints, which are ignored here.
-std::string differing_index(Statements& statements, const std::string& table) {
+std::string find_index_mismatch(Statements& statements, const std::string& table) {
   const auto check = statements.prepare_rendered("PRAGMA integrity_check(" + backends::enclosed(table, '\'') + ")");
   for (const Query found(*check); found->next();)
     for (const char* phrase : {" from index ", " in index "})
@@ -57,42 +57,42 @@ std::string differing_index(Statements& statements, const std::string& table) {
 }
 
 /// Finds the damage that only Waybill's knowledge of its own tables shows.
-void inspect_own_rows(sqlite3* db, const TableNames& own, Check check, salvage::Inspection& found) {
+void inspect_own_rows(sqlite3* db, const TableNames& own, Check check, salvage::PageCheckResult& found) {
   Statements statements(driver_of(db));
   for (const std::string& table : own) {
-    const std::vector<salvage::Definition> trees = found.definitions.trees_of(table);
+    const std::vector<salvage::SchemaEntry> trees = found.definitions.table_and_indexes_of(table);
     if (trees.empty() || found.broken.contains(table)) continue;
     // The pages are whole, so an error here is about a definition.
     const std::string damage = backends::tolerating({ErrorCode::schema, ErrorCode::corrupt}, [&]() -> std::string {
       if (!zeroed_events(statements, table).empty()) return "an event ends in a page of zeros";
       const bool compares = check == Check::thorough && trees.size() > 1 && salvage::can_rebuild(trees, own);
-      return compares ? differing_index(statements, table) : "";
+      return compares ? find_index_mismatch(statements, table) : "";
     });
     if (damage.empty()) continue;
     found.broken.insert(table);
-    if (found.first_damage.empty()) found.first_damage = damage;
+    if (found.first_damage_description.empty()) found.first_damage_description = damage;
   }
 }
 
 }  // namespace
 
 std::optional<Damage> find_damage(sqlite3* db, Check check) {
-  if (check != Check::thorough && length_of(sqlite3_db_filename(db, "main")) > kLargestCheck)
+  if (check != Check::thorough && length_of(sqlite3_db_filename(db, "main")) > kMaxFileBytesToCheck)
     check = Check::definitions;
   const TableNames own = check == Check::definitions ? TableNames{} : own_or_standard_tables(db);
   const Snapshot snapshot(db);
   if (snapshot.code() != SQLITE_OK) return damage_of_refused_file(db, snapshot.code());
   const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
   if (!file || (file->pages() == 0 && length_of(sqlite3_db_filename(db, "main")) == 0)) return std::nullopt;
-  salvage::TreeReader reader(*file);
-  salvage::Inspection found = check == Check::definitions
-                                  ? salvage::inspect_definitions(*file, reader)
-                                  : salvage::inspect(*file, reader, check == Check::routine ? &own : nullptr);
+  salvage::BtreeReader reader(*file);
+  salvage::PageCheckResult found = check == Check::definitions
+                                       ? salvage::inspect_definitions(*file, reader)
+                                       : salvage::inspect(*file, reader, check == Check::routine ? &own : nullptr);
   if (!found.is_file_broken) inspect_own_rows(db, own, check, found);
-  if (found.first_damage.empty()) return std::nullopt;
-  if (found.is_file_broken) return Damage{found.first_damage, found.broken};
+  if (found.first_damage_description.empty()) return std::nullopt;
+  if (found.is_file_broken) return Damage{found.first_damage_description, found.broken};
   const salvage::SalvagePlan plan = salvage::plan_salvage(found, own);
-  return Damage{found.first_damage, found.broken, plan.mends_anything, plan.left_broken};
+  return Damage{found.first_damage_description, found.broken, plan.repairs_anything, plan.unrepairable_tables};
 }
 
 TableNames own_or_standard_tables(sqlite3* db) try {
@@ -103,7 +103,7 @@ TableNames own_or_standard_tables(sqlite3* db) try {
 }
 
 std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table) {
-  if (std::count(backends::kTablesOfEvents.begin(), backends::kTablesOfEvents.end(), table) == 0) return {};
+  if (std::count(backends::kEventTableNames.begin(), backends::kEventTableNames.end(), table) == 0) return {};
   const std::string_view headers = table.starts_with(backends::kOutboxName) ? "event_headers" : "NULL";
   // A tool may have altered the table.
   return backends::tolerating({ErrorCode::schema}, [&] {

@@ -7,21 +7,21 @@
 
 namespace waybill::sqlite {
 
-inline constexpr std::int64_t kLargestCheck = 512 << 20;  ///< A full check of a bigger file would take too long.
+inline constexpr std::int64_t kMaxFileBytesToCheck = 512 << 20;  ///< A full check of a bigger file would take too long.
 
 /// How much of the file to check. Each level includes the one before.
 enum class Check {
   definitions,  ///< The header, the file's length and the definitions.
-  routine,      ///< Waybill's own tables and the free pages, unless the file is above kLargestCheck.
+  routine,      ///< Waybill's own tables and the free pages, unless the file is above kMaxFileBytesToCheck.
   whole,        ///< The pages of the application's tables, with the same limit.
   thorough,     ///< A file of any size. Waybill's own indexes are also compared with their tables.
 };
 
 struct Damage {
-  std::string words;         ///< The first damage that was found.
-  TableNames broken{};       ///< The tables that are known to be damaged.
-  bool can_be_mended{true};  ///< A salvage would repair at least some of the damage.
-  TableNames left_broken{};  ///< A salvage would not mend these.
+  std::string words;                 ///< The first damage that was found.
+  TableNames broken{};               ///< The tables that are known to be damaged.
+  bool is_repairable{true};          ///< A salvage would repair at least some of the damage.
+  TableNames unrepairable_tables{};  ///< A salvage would not mend these.
 };
 
 /// Reads the connection's main file, in a transaction of its own unless one is open. It takes no write lock.

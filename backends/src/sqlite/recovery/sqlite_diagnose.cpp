@@ -28,10 +28,10 @@ using Level = Finding::Level;
 using backends::checked;
 using backends::index_finding;
 
-constexpr Duration kLeaseLeak = std::chrono::minutes{5};
-constexpr Duration kClockSlack = std::chrono::minutes{5};
-constexpr std::uint64_t kLowDisk = 64U << 20;
-constexpr std::uint64_t kBigWal = 256U << 20;
+constexpr Duration kLeakedLeaseAge = std::chrono::minutes{5};
+constexpr Duration kMaxClockSkew = std::chrono::minutes{5};
+constexpr std::uint64_t kLowDiskWarningBytes = 64U << 20;
+constexpr std::uint64_t kLargeWalWarningBytes = 256U << 20;
 
 // Debian 12 ships 3.40.1; the bug is in 3.7.0 to 3.51.2 and was fixed in some older branches too.
 bool has_wal_reset_bug(int version) {
@@ -69,13 +69,14 @@ Finding vacuum_finding(Statements& statements, const std::string& path) {
 }
 
 // The claim must search its three indexes; a scan would make it as slow as the table is long.
-Finding plan_finding(Statements& statements) {
-  struct Part {
+Finding claim_plan_finding(Statements& statements) {
+  struct ExpectedQueryPlan {
     std::string_view text;
     std::string_view index;
   };
-  for (const Part& part : {Part{texts::claim_retries, "idx_outbox_failed"},
-                           Part{texts::claim_scheduled, "idx_outbox_new"}, Part{texts::claim_new, "idx_outbox_new"}}) {
+  for (const ExpectedQueryPlan& part : {ExpectedQueryPlan{texts::claim_retries, "idx_outbox_failed"},
+                                        ExpectedQueryPlan{texts::claim_scheduled, "idx_outbox_new"},
+                                        ExpectedQueryPlan{texts::claim_new, "idx_outbox_new"}}) {
     const auto plan = statements.prepare("EXPLAIN QUERY PLAN " + std::string(part.text), {{"what", "id"}});
     std::string seen;
     for (const Query row(*plan); row->next();) seen += std::string(row->text(3)) + "; ";
@@ -88,7 +89,7 @@ Finding plan_finding(Statements& statements) {
       Level::ok, "claim-plan", statements.texts().render("searches idx_outbox_failed and idx_outbox_new, no sort"), {}};
 }
 
-Finding order_finding(Statements& statements) {
+Finding order_index_finding(Statements& statements) {
   const bool there = has_index(statements, "idx_outbox_order");
   return {
       Level::ok, "order-index", there ? "there" : "not there; made when a relay with --order aggregate needs it", {}};
@@ -97,7 +98,7 @@ Finding order_finding(Statements& statements) {
 Finding clock_finding(Statements& statements, Timestamp now) {
   if (now < kEarliestSetClock) return backends::unset_clock_finding(now);
   const Query newest(statements.get(texts::newest_time));
-  if (!newest->next() || newest->time(0) <= now + kClockSlack) return {Level::ok, "clock", format_time(now), {}};
+  if (!newest->next() || newest->time(0) <= now + kMaxClockSkew) return {Level::ok, "clock", format_time(now), {}};
   return {Level::warning, "clock",
           "the newest event is from " + format_time(newest->time(0)) + ", now is " + format_time(now),
           "set the clock; order does not depend on it, but due times and leases do"};
@@ -105,12 +106,12 @@ Finding clock_finding(Statements& statements, Timestamp now) {
 
 Finding integrity_finding(Connection& connection) {
   const std::string path = connection.real_path();
-  if (length_of(path) > kLargestCheck) return {Level::ok, "integrity", "not checked: the file is large", {}};
+  if (length_of(path) > kMaxFileBytesToCheck) return {Level::ok, "integrity", "not checked: the file is large", {}};
   const std::optional<Damage> damage = find_damage(connection.handle(), Check::whole);
   if (!damage) return {Level::ok, "integrity", "no broken page was found", {}};
-  if (!damage->can_be_mended)
+  if (!damage->is_repairable)
     return {Level::error, "integrity", damage->words,
-            "restore a copy: " + salvage::left_broken_words(damage->left_broken)};
+            "restore a copy: " + salvage::describe_unrepairable_tables(damage->unrepairable_tables)};
   std::string url = "sqlite:";
   percent_encode(path, PlainCharacters::all_but("?#"), url);
   return {Level::error, "integrity", damage->words,
@@ -125,7 +126,7 @@ Finding disk_finding(const std::string& path, std::int64_t reserved) {
   const std::uint64_t free = std::uint64_t{info.f_bavail} * info.f_frsize;
   const std::string text =
       std::to_string(free >> 20) + " MiB free, " + std::to_string(reserved >> 20) + " MiB kept back for delivery";
-  if (free >= kLowDisk) return {Level::ok, "disk", text, {}};
+  if (free >= kLowDiskWarningBytes) return {Level::ok, "disk", text, {}};
   return {Level::warning, "disk", text, "free some space, or bound the buffer with max_bytes"};
 }
 
@@ -135,13 +136,13 @@ Finding size_finding(Statements& statements, std::uint64_t wal) {
   const std::string text = "file " + std::to_string(number("PRAGMA page_count") * page >> 10) + " KiB (" +
                            std::to_string(number("PRAGMA freelist_count") * page >> 10) + " KiB free in it), WAL " +
                            std::to_string(wal >> 10) + " KiB";
-  if (wal < kBigWal) return {Level::ok, "size", text, {}};
+  if (wal < kLargeWalWarningBytes) return {Level::ok, "size", text, {}};
   return {Level::warning, "size", text,
           "some program keeps a read transaction open, or no relay runs; close it, then the WAL shrinks"};
 }
 
 /// Whoever looks may stand in another folder than the one who set the file aside.
-bool is_beside(const std::filesystem::path& path, const std::filesystem::path& other) {
+bool exists_in_same_folder(const std::filesystem::path& path, const std::filesystem::path& other) {
   return std::filesystem::exists(path.parent_path() / other.filename());
 }
 
@@ -166,22 +167,22 @@ std::vector<Finding> findings_of(Store& store) {
       journal_finding(rows, store.connection()),
       vacuum_finding(rows, path),
       checked("indexes", [&] { return index_finding(missing_parts(store.table())); }),
-      checked("claim-plan", [&] { return plan_finding(rows); }),
-      order_finding(rows),
-      checked("leases", [&] { return lease_finding(rows, rows.get(texts::count_expired).add(now - kLeaseLeak)); }),
+      checked("claim-plan", [&] { return claim_plan_finding(rows); }),
+      order_index_finding(rows),
+      checked("leases", [&] { return lease_finding(rows, rows.get(texts::count_expired).add(now - kLeakedLeaseAge)); }),
       checked("clock", [&] { return clock_finding(rows, now); }),
       checked("losses", [&] { return loss_finding(store); }),
       checked("integrity", [&] { return integrity_finding(store.connection()); }),
-      checked("types", [&] { return types_finding(rows); }),
+      checked("types", [&] { return column_types_finding(rows); }),
       disk_finding(path, store.reserve().held()),
       size_finding(rows, store.connection().wal_bytes())};
   for (Finding& finding : store.table().findings()) findings.push_back(std::move(finding));
   add_restore_finding(rows, now, findings);
-  if (const auto salvaged = recent_note(rows, notes::kSalvaged, now))
+  if (const auto salvaged = recent_metadata_entry(rows, notes::kSalvaged, now))
     findings.push_back({Level::warning, "salvage", *salvaged,
                         "put again what producers still have of that time, and have the storage checked"});
   const std::optional<std::string> quarantined = notes::kQuarantined.find(store);
-  if (quarantined && is_beside(path, *quarantined))
+  if (quarantined && exists_in_same_folder(path, *quarantined))
     findings.push_back({Level::warning, "quarantine", "a damaged file was set aside: " + *quarantined,
                         "save what is left of it, then remove it"});
   return findings;

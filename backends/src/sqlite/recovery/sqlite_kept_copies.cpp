@@ -16,7 +16,7 @@ namespace {
 constexpr const char* kCopiesSuffix = "-copies";
 
 /// A copy is named by what follows the store's path, such as `.corrupt-2`.
-std::string line_of_copy(const std::string& store, const std::string& suffix) {
+std::string list_entry_for_copy(const std::string& store, const std::string& suffix) {
   struct stat info {};
   if (::stat((store + suffix).c_str(), &info) != 0) return {};
   return suffix + " " + std::to_string(info.st_size) + " " + std::to_string(info.st_mtime);
@@ -25,39 +25,40 @@ std::string line_of_copy(const std::string& store, const std::string& suffix) {
 /// Returns the oldest first.
 std::vector<std::string> listed_copies(const std::string& store) {
   std::vector<std::string> suffixes;
-  for (const std::string& line : backends::split_at(text_of_file(store + kCopiesSuffix), "\n"))
-    if (std::string suffix = line.substr(0, line.find(' ')); !suffix.empty() && line == line_of_copy(store, suffix))
+  for (const std::string& line : backends::split_at(read_small_file(store + kCopiesSuffix), "\n"))
+    if (std::string suffix = line.substr(0, line.find(' '));
+        !suffix.empty() && line == list_entry_for_copy(store, suffix))
       suffixes.push_back(std::move(suffix));
   return suffixes;
 }
 
 std::int64_t bytes_of_copy(const std::string& copy) { return length_of(copy) + length_of(copy + "-wal"); }
 
-void delete_first_copies(const std::string& store, const std::vector<std::string>& suffixes, std::size_t count) {
+void delete_oldest_copies(const std::string& store, const std::vector<std::string>& suffixes, std::size_t count) {
   std::string list;
   for (std::size_t at = 0; at < suffixes.size(); ++at) {
     if (at >= count)
-      list += line_of_copy(store, suffixes[at]) + "\n";
+      list += list_entry_for_copy(store, suffixes[at]) + "\n";
     else
       for (const char* part : {"-wal", "-shm", ""}) ::unlink((store + suffixes[at] + part).c_str());
   }
-  replace_beside(store, kCopiesSuffix, list);
+  replace_sidecar_file(store, kCopiesSuffix, list);
 }
 
 }  // namespace
 
-void record_kept_copy(const std::string& store, const std::string& copy) {
+void record_damaged_file_copy(const std::string& store, const std::string& copy) {
   std::vector<std::string> suffixes = listed_copies(store);
   std::erase(suffixes, copy.substr(store.size()));
   suffixes.push_back(copy.substr(store.size()));
-  delete_first_copies(store, suffixes, suffixes.size() - std::min(suffixes.size(), kMostKeptCopies));
+  delete_oldest_copies(store, suffixes, suffixes.size() - std::min(suffixes.size(), kMaxDamagedFileCopies));
 }
 
-void free_kept_copies(const std::string& store, std::int64_t bytes) {
+void delete_copies_to_free_bytes(const std::string& store, std::int64_t bytes) {
   const std::vector<std::string> suffixes = listed_copies(store);
   std::size_t count = 0;
   while (bytes > 0 && count < suffixes.size()) bytes -= bytes_of_copy(store + suffixes[count++]);
-  if (bytes <= 0 && count != 0) delete_first_copies(store, suffixes, count);
+  if (bytes <= 0 && count != 0) delete_oldest_copies(store, suffixes, count);
 }
 
 }  // namespace waybill::sqlite

@@ -11,11 +11,11 @@
 
 namespace waybill::sqlite {
 
-inline constexpr std::size_t kMostKeptCopies = 3;
+inline constexpr std::size_t kMaxDamagedFileCopies = 3;
 
-/// Adds a complete copy to the list, and deletes the oldest ones beyond kMostKeptCopies.
-void record_kept_copy(const std::string& store, const std::string& copy);
+/// Adds a complete copy to the list, and deletes the oldest ones beyond kMaxDamagedFileCopies.
+void record_damaged_file_copy(const std::string& store, const std::string& copy);
 /// Deletes the oldest copies until `bytes` are freed. Deletes none if all of them would not be enough.
-void free_kept_copies(const std::string& store, std::int64_t bytes);
+void delete_copies_to_free_bytes(const std::string& store, std::int64_t bytes);
 
 }  // namespace waybill::sqlite

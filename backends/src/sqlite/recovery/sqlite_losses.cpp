@@ -19,23 +19,24 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-std::string missing_ids(std::int64_t first, std::int64_t last) {
+std::string describe_missing_ids(std::int64_t first, std::int64_t last) {
   return "events are missing, those with the ids " + std::to_string(first) + " to " + std::to_string(last);
 }
 
 /// Describes the events that are or may be lost. Returns an empty text if there is no sign of a loss.
-std::string losses(Store& store) {
+std::string describe_possible_losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
   const std::int64_t known = store.session().mark.value();
-  if (known > last && !backup_time(store.rows()) && counts_its_ids(store.rows()))
-    return missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
-  if (!store.session().cut_off || notes::kBoot.find(store).value_or(store.options().boot_id) == store.options().boot_id)
+  if (known > last && !backup_time(store.rows()) && outbox_has_autoincrement(store.rows()))
+    return describe_missing_ids(last + 1, known) + ": the file lost its WAL or its end, or is an older copy";
+  if (!store.session().had_wal_at_open ||
+      notes::kBoot.find(store).value_or(store.options().boot_id) == store.options().boot_id)
     return {};
   return "the machine stopped while the file was in use with synchronous=normal: what was committed last may be "
          "missing";
 }
 
-void remember_boot(Store& store) {
+void record_boot_id(Store& store) {
   const std::optional<std::string> noted = notes::kBoot.find(store);
   if (noted == store.options().boot_id) return;
   if (store.options().durability == Durability::normal) {
@@ -61,7 +62,7 @@ std::int64_t last_event_id(Statements& statements) {
   return first_integer(statements.get(texts::last_event_id).add(backends::kOutboxName)).value_or(0);
 }
 
-void note_gap_in_replay(Statements& statements, Timestamp now) {
+void record_gap_for_replay(Statements& statements, Timestamp now) {
   if (const std::optional<Timestamp> last = backends::last_position_time(statements))
     notes::kGone.write(statements, Position{std::max(now, *last + Duration{1}), 0});
 }
@@ -69,20 +70,21 @@ void note_gap_in_replay(Statements& statements, Timestamp now) {
 // A store that can't be written now, because of a full disk or a lock, still opens. The next process to open it then
 // reports the loss again.
 void report_losses(Store& store, const Recovery& recovery) {
-  std::string found = recovery.last_id > 0 ? missing_ids(1, recovery.last_id) +
+  std::string found = recovery.last_id > 0 ? describe_missing_ids(1, recovery.last_id) +
                                                  ": the file was emptied or damaged, and ids begin at 1 again"
-                                           : losses(store);
-  if (!recovery.wal_loss.empty()) found = recovery.wal_loss + (found.empty() ? "" : "; ") + found;
+                                           : describe_possible_losses(store);
+  if (!recovery.wal_loss_description.empty())
+    found = recovery.wal_loss_description + (found.empty() ? "" : "; ") + found;
   if (!found.empty() && store.options().log)
     store.options().log(LogLevel::error, "'" + store.options().path + "': " + found);
   try {
     if (!found.empty()) {
       notes::kLosses.write(store, format_time(store.now()) + ": " + found);
-      store.write("note", [&] { note_gap_in_replay(store.connection().statements(), store.now()); });
+      store.write("note", [&] { record_gap_for_replay(store.connection().statements(), store.now()); });
       store.session().mark.set(last_event_id(store.rows()));
     }
-    take_backup_into_use(store);
-    remember_boot(store);
+    activate_restored_backup(store);
+    record_boot_id(store);
   } catch (const StorageError&) {
   }
 }
@@ -90,9 +92,9 @@ void report_losses(Store& store, const Recovery& recovery) {
 Finding loss_finding(Store& store) {
   if (const auto taken = backup_time(store.rows()))
     return {Finding::Level::ok, "losses", "this file is the backup of " + *taken + ", and lacks what came later", {}};
-  std::string found = losses(store);
+  std::string found = describe_possible_losses(store);
   if (found.empty())
-    found = recent_note(store.rows(), note_name(store.table(), notes::kLosses), store.now()).value_or("");
+    found = recent_metadata_entry(store.rows(), note_name(store.table(), notes::kLosses), store.now()).value_or("");
   if (found.empty()) return {Finding::Level::ok, "losses", "none are known", {}};
   return {Finding::Level::warning, "losses", found,
           "put again what producers still have of that time: what is there counts as duplicate"};

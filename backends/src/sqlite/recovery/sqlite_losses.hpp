@@ -14,7 +14,7 @@ namespace waybill::sqlite {
 /// Logs lost events once when a store is opened, and records them for `doctor`.
 void report_losses(Store& store, const Recovery& recovery);
 /// Makes a replay tell subscribers that events may be missing before now. Call it within a write transaction.
-void note_gap_in_replay(Statements& statements, Timestamp now);
+void record_gap_for_replay(Statements& statements, Timestamp now);
 [[nodiscard]] Finding loss_finding(Store& store);
 
 }  // namespace waybill::sqlite

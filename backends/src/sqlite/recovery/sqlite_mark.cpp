@@ -15,34 +15,34 @@
 namespace waybill::sqlite {
 namespace {
 
-constexpr const char* kSuspect = "-suspect";
+constexpr const char* kSuspectFileSuffix = "-suspect";
 
-struct Record {
-  std::int64_t birth{0};
+struct MarkRecord {
+  std::int64_t store_creation_time{0};
   std::int64_t last_id{0};
-  std::int64_t check{0};  ///< Tells a valid record from zeros or a partial write.
+  std::int64_t checksum{0};  ///< Tells a valid record from zeros or a partial write.
 };
 
-std::int64_t check_of(const Record& record) { return ~(record.birth ^ record.last_id); }
+std::int64_t checksum_of(const MarkRecord& record) { return ~(record.store_creation_time ^ record.last_id); }
 
 int open_mark(const std::string& store_path, bool writes) {
-  return writes ? open_beside(store_path, "-mark") : ::open((store_path + "-mark").c_str(), O_RDONLY | O_CLOEXEC);
+  return writes ? open_sidecar_file(store_path, "-mark") : ::open((store_path + "-mark").c_str(), O_RDONLY | O_CLOEXEC);
 }
 
-Record read_mark(int file) {
-  Record record;
+MarkRecord read_mark(int file) {
+  MarkRecord record;
   const bool whole = file >= 0 && ::pread(file, &record, sizeof record, 0) == static_cast<ssize_t>(sizeof record);
-  return whole && record.check == check_of(record) ? record : Record{};
+  return whole && record.checksum == checksum_of(record) ? record : MarkRecord{};
 }
 
 }  // namespace
 
-std::int64_t marked_id(const std::string& store_path) {
+std::int64_t read_high_water_mark(const std::string& store_path) {
   const backends::FileDescriptor file(open_mark(store_path, false));
   return read_mark(file.get()).last_id;
 }
 
-int open_beside(const std::string& store_path, const char* suffix) {
+int open_sidecar_file(const std::string& store_path, const char* suffix) {
   struct stat store {};
   if (::stat(store_path.c_str(), &store) != 0) return -1;
   const int file =
@@ -55,17 +55,19 @@ int open_beside(const std::string& store_path, const char* suffix) {
 }
 
 void report_suspected_damage(const std::string& store_path) noexcept {
-  const backends::FileDescriptor file(open_beside(store_path, kSuspect));
+  const backends::FileDescriptor file(open_sidecar_file(store_path, kSuspectFileSuffix));
   // A relay watches the WAL, and a new time of change alone counts as a write.
   const std::array<timespec, 2> times{{{0, UTIME_OMIT}, {0, UTIME_NOW}}};
   ::utimensat(AT_FDCWD, (store_path + "-wal").c_str(), times.data(), 0);
 }
 
-bool is_damage_suspected(const std::string& store_path) { return ::access((store_path + kSuspect).c_str(), F_OK) == 0; }
+bool is_damage_suspected(const std::string& store_path) {
+  return ::access((store_path + kSuspectFileSuffix).c_str(), F_OK) == 0;
+}
 
-void clear_suspected_damage(const std::string& store_path) { ::unlink((store_path + kSuspect).c_str()); }
+void clear_suspected_damage(const std::string& store_path) { ::unlink((store_path + kSuspectFileSuffix).c_str()); }
 
-std::string text_of_file(const std::string& path) {
+std::string read_small_file(const std::string& path) {
   constexpr std::size_t kLongest = 32U << 10U;
   const backends::FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   std::string text(file.is_open() ? kLongest : 0, '\0');
@@ -74,42 +76,44 @@ std::string text_of_file(const std::string& path) {
   return text;
 }
 
-void replace_beside(const std::string& store_path, const std::string& suffix, const std::string& text) {
+void replace_sidecar_file(const std::string& store_path, const std::string& suffix, const std::string& text) {
   const std::string path = store_path + suffix;
-  if (text_of_file(path) == text) return;
+  if (read_small_file(path) == text) return;
   if (text.empty()) {
     ::unlink(path.c_str());
     return;
   }
   // A power cut or another writer must not leave half a file.
   const std::string draft = suffix + "." + std::to_string(::gettid());
-  const backends::FileDescriptor file(open_beside(store_path, draft.c_str()));
+  const backends::FileDescriptor file(open_sidecar_file(store_path, draft.c_str()));
   const bool is_written = file.is_open() && ::ftruncate(file.get(), 0) == 0 &&
                           ::write(file.get(), text.data(), text.size()) == std::ssize(text) && ::fsync(file.get()) == 0;
   if (!is_written || std::rename((store_path + draft).c_str(), path.c_str()) != 0)
     ::unlink((store_path + draft).c_str());
 }
 
-HighMark::HighMark(const std::string& store_path, std::int64_t birth, bool writes)
-    : file_(open_mark(store_path, writes)), birth_(birth) {
-  if (const Record record = read_mark(file_.get()); record.birth == birth_) value_ = record.last_id;
+HighWaterMark::HighWaterMark(const std::string& store_path, std::int64_t store_creation_time, bool writes)
+    : file_(open_mark(store_path, writes)), store_creation_time_(store_creation_time) {
+  if (const MarkRecord record = read_mark(file_.get()); record.store_creation_time == store_creation_time_)
+    highest_event_id_ = record.last_id;
 }
 
-void HighMark::set(std::int64_t last_id) noexcept {
-  value_ = last_id;
+void HighWaterMark::set(std::int64_t last_id) noexcept {
+  highest_event_id_ = last_id;
   if (!file_.is_open()) return;
-  Record record{birth_, last_id, 0};
-  record.check = check_of(record);
+  MarkRecord record{store_creation_time_, last_id, 0};
+  record.checksum = checksum_of(record);
   [[maybe_unused]] const auto written = ::pwrite(file_.get(), &record, sizeof record, 0);
 }
 
-Pace HighMark::pace() const noexcept {
+Pace HighWaterMark::pace() const noexcept {
   Pace pace;
-  return ::pread(file_.get(), &pace, sizeof pace, sizeof(Record)) == static_cast<ssize_t>(sizeof pace) ? pace : Pace{};
+  return ::pread(file_.get(), &pace, sizeof pace, sizeof(MarkRecord)) == static_cast<ssize_t>(sizeof pace) ? pace
+                                                                                                           : Pace{};
 }
 
-void HighMark::set_pace(const Pace& pace) noexcept {
-  [[maybe_unused]] const auto written = ::pwrite(file_.get(), &pace, sizeof pace, sizeof(Record));
+void HighWaterMark::set_pace(const Pace& pace) noexcept {
+  [[maybe_unused]] const auto written = ::pwrite(file_.get(), &pace, sizeof pace, sizeof(MarkRecord));
 }
 
 }  // namespace waybill::sqlite

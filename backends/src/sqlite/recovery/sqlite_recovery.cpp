@@ -35,20 +35,21 @@ void lock_folder(const backends::FileDescriptor& opened, const fs::path& folder)
   throw StorageError(ErrorCode::unavailable, "lock '" + folder.string() + "': " + why);
 }
 
-struct Verdict {
+struct DamageCheckResult {
   std::optional<Damage> damage;
   bool is_empty{false};  ///< The file is whole, and has no tables.
   TableNames own{};      ///< Only set with damage.
 };
 
-Verdict check_for_damage(const SqliteOptions& options, Suspicion suspicion) {
+DamageCheckResult check_for_damage(const SqliteOptions& options, DamageSuspicion suspicion) {
   const std::string path = real_path_of(options.path);
   BusyHandler busy(options.busy_timeout);
   const BareHandle handle = open_bare(path);
   sqlite3* db = handle.get();
   busy.install(db);
-  Check check = suspicion == Suspicion::left_open && !is_open_elsewhere(path, 1) ? Check::routine : Check::definitions;
-  if (suspicion == Suspicion::damage) check = options.salvage ? Check::thorough : Check::whole;
+  Check check = suspicion == DamageSuspicion::not_closed_cleanly && !is_open_elsewhere(path, 1) ? Check::routine
+                                                                                                : Check::definitions;
+  if (suspicion == DamageSuspicion::damage) check = options.salvage ? Check::thorough : Check::whole;
   std::optional<Damage> damage = find_damage(db, check);
   if (!damage) {
     const auto is_empty = [&] { return Statements(driver_of(db)).integer("SELECT count(*) FROM sqlite_schema") == 0; };
@@ -68,7 +69,7 @@ std::string corrupt_file_name(const std::string& path, int number) {
 
 /// Returns the highest N among the files `PATH.corrupt-N`, where earlier ones may have been deleted. A draft counts
 /// too, since an interrupted salvage may not have made its copy yet.
-int last_number(const std::string& path) {
+int last_corrupt_file_number(const std::string& path) {
   const std::string prefix = fs::path(path).filename().string() + ".corrupt-";
   int last = 0;
   std::error_code unreadable;
@@ -95,65 +96,66 @@ void record_remaining_damage(const SqliteOptions& options, const std::string& pa
   busy.install(handle.get());
   const bool goes_on = !find_damage(handle.get(), Check::routine);
   const std::string words = std::string(damage.what()) + (goes_on ? "; delivery goes on" : "");
-  set_known_damage(path, words);
+  write_damage_report(path, words);
   if (!goes_on) throw StorageError(damage.code(), words);
   if (options.log) options.log(LogLevel::error, words);
 }
 
 /// Returns true if the file has no tables, and never had events.
-bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, int last, Suspicion suspicion) {
-  const bool was_interrupted = is_on_disk(salvage::draft_of(corrupt_file_name(path, last)));
+bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, int last, DamageSuspicion suspicion) {
+  const bool was_interrupted = is_on_disk(salvage::draft_path_for(corrupt_file_name(path, last)));
   const std::string kept = corrupt_file_name(path, was_interrupted ? last : last + 1);
-  if (was_interrupted) suspicion = Suspicion::damage;
-  Verdict verdict = check_for_damage(options, suspicion);
-  if (verdict.is_empty && marked_id(path) != 0) verdict = {Damage{"the file is empty"}, false, standard_tables()};
-  if (was_interrupted && (!verdict.damage || !verdict.damage->can_be_mended)) salvage::finish_salvage(path, kept);
+  if (was_interrupted) suspicion = DamageSuspicion::damage;
+  DamageCheckResult verdict = check_for_damage(options, suspicion);
+  if (verdict.is_empty && read_high_water_mark(path) != 0)
+    verdict = {Damage{"the file is empty"}, false, standard_tables()};
+  if (was_interrupted && (!verdict.damage || !verdict.damage->is_repairable)) salvage::finish_salvage(path, kept);
   if (!verdict.damage) {
-    if (suspicion == Suspicion::damage) set_known_damage(path, {});
+    if (suspicion == DamageSuspicion::damage) write_damage_report(path, {});
     return verdict.is_empty;
   }
   std::optional<StorageError> remaining;
   try {
-    const salvage::Salvaged salvaged = salvage::salvage_file(options, kept, *verdict.damage, verdict.own);
+    const salvage::SalvageResult salvaged = salvage::salvage_file(options, kept, *verdict.damage, verdict.own);
     if (options.log && !salvaged.losses.empty())
       options.log(LogLevel::error, "'" + options.path + "' was damaged, and is salvaged: " + salvaged.losses);
-    if (!salvaged.left_broken.empty())
-      remaining.emplace(ErrorCode::corrupt,
-                        "'" + options.path + "' is still damaged: " + salvage::left_broken_words(salvaged.left_broken));
-  } catch (const salvage::NotSalvaged& error) {
+    if (!salvaged.unrepairable_tables.empty())
+      remaining.emplace(ErrorCode::corrupt, "'" + options.path + "' is still damaged: " +
+                                                salvage::describe_unrepairable_tables(salvaged.unrepairable_tables));
+  } catch (const salvage::SalvageFailedError& error) {
     if (error.code() == ErrorCode::busy) throw;
     remaining.emplace(error.code(), error.what());
   }
   if (remaining)
     record_remaining_damage(options, path, *remaining);
   else
-    set_known_damage(path, {});
+    write_damage_report(path, {});
   return false;
 }
 
 }  // namespace
 
-Recovery recover_if_damaged(const SqliteOptions& options, Suspicion suspicion,
+Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspicion,
                             const std::function<void()>& start_fresh) {
   const std::string path = real_path_of(options.path);
   const fs::path folder = fs::absolute(path).parent_path();
   if (!fs::is_directory(folder)) return {};
   const backends::FileDescriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   lock_folder(opened, folder);
-  const int last = last_number(path);
+  const int last = last_corrupt_file_number(path);
   Recovery recovery;
   if (options.salvage) {
-    recovery.wal_loss = keep_damaged_wal(path);
+    recovery.wal_loss_description = save_copy_of_damaged_wal(path);
     if (fs::exists(path) && salvage_if_damaged(options, path, last, suspicion)) start_fresh();
     return recovery;
   }
-  recovery.last_id = marked_id(path);
+  recovery.last_id = read_high_water_mark(path);
   if (!fs::exists(path)) {
     if (last == 0) return {};  // There never was a store.
     recovery.set_aside = corrupt_file_name(path, last);
-    if (recovery.last_id == 0) recovery.last_id = marked_id(recovery.set_aside);
+    if (recovery.last_id == 0) recovery.last_id = read_high_water_mark(recovery.set_aside);
   } else {
-    const Verdict verdict = check_for_damage(options, suspicion);
+    const DamageCheckResult verdict = check_for_damage(options, suspicion);
     if (!verdict.damage && !verdict.is_empty) return {};
     if (verdict.damage) {
       recovery.set_aside = corrupt_file_name(path, last + 1);

@@ -12,17 +12,17 @@ namespace waybill::sqlite {
 
 /// What recover_if_damaged() has done.
 struct Recovery {
-  bool fresh{false};        ///< A fresh store was started.
-  std::string set_aside;    ///< The damaged file's new name, or empty if nothing was worth keeping.
-  std::int64_t last_id{0};  ///< The highest event id of the old file, according to its high-water mark.
-  std::string wal_loss;     ///< What damage to the WAL has cost, in words.
+  bool fresh{false};                 ///< A fresh store was started.
+  std::string set_aside;             ///< The damaged file's new name, or empty if nothing was worth keeping.
+  std::int64_t last_id{0};           ///< The highest event id of the old file, according to its high-water mark.
+  std::string wal_loss_description;  ///< What damage to the WAL has cost, in words.
 };
 
 /// The reason, if any, to check more of the file than its header and its list of tables.
-enum class Suspicion {
+enum class DamageSuspicion {
   none,
-  left_open,  ///< A WAL exists. Waybill's tables are checked, unless the file is still open elsewhere.
-  damage,     ///< Damage was seen or reported. The whole file is checked.
+  not_closed_cleanly,  ///< A WAL exists. Waybill's tables are checked, unless the file is still open elsewhere.
+  damage,              ///< Damage was seen or reported. The whole file is checked.
 };
 
 /// Checks the file, and recovers if it is damaged.
@@ -32,7 +32,7 @@ enum class Suspicion {
 /// power cut came after the move. All this happens under one lock, so that one process recovers and the others find a
 /// sound store. Damage that remains in the application's tables is recorded (known_damage()), and is not an error.
 /// Throws StorageError if the file can't be checked or made usable.
-[[nodiscard]] Recovery recover_if_damaged(const SqliteOptions& options, Suspicion suspicion,
+[[nodiscard]] Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspicion,
                                           const std::function<void()>& start_fresh);
 
 }  // namespace waybill::sqlite

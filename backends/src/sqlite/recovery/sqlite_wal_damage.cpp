@@ -27,7 +27,7 @@ struct WalChecksum {
   static WalChecksum stored_in(std::string_view bytes, std::size_t at) {
     return {salvage::page_number_at(bytes, at), salvage::page_number_at(bytes, at + 4)};
   }
-  [[nodiscard]] WalChecksum after(std::string_view bytes, bool is_big_endian) const {
+  [[nodiscard]] WalChecksum continued_over(std::string_view bytes, bool is_big_endian) const {
     const auto word = [&](std::size_t at) {
       const std::uint32_t value = salvage::page_number_at(bytes, at);
       return is_big_endian ? value : __builtin_bswap32(value);
@@ -48,20 +48,20 @@ struct WalChecksum {
 /// counts if the next frame is valid.
 std::uint64_t commits_after_damage(const std::string& path, std::size_t page_size) {
   std::ifstream wal(path, std::ios::binary);
-  std::string head(kWalHead, '\0');
-  if (!wal.read(head.data(), kWalHead)) return 0;
+  std::string head(kWalHeaderBytes, '\0');
+  if (!wal.read(head.data(), kWalHeaderBytes)) return 0;
   const bool has_magic = head.starts_with("\x37\x7f\x06");
   const bool is_big_endian = has_magic ? (head[3] & 1) != 0 : std::endian::native == std::endian::big;
   WalChecksum sum = WalChecksum::stored_in(head, 24);
-  bool is_broken = !has_magic || WalChecksum{}.after(head.substr(0, 24), is_big_endian) != sum;
+  bool is_broken = !has_magic || WalChecksum{}.continued_over(head.substr(0, 24), is_big_endian) != sum;
   std::string salt = is_broken ? "" : head.substr(16, 8);
   std::uint64_t commits = 0;
   std::string unverified_commit_salt;  // The previous frame's salt, if that is a commit whose checksum fails.
-  std::string bytes(kFrameHead + page_size, '\0');
-  for (std::int64_t at = kWalHead; wal.read(bytes.data(), std::ssize(bytes)); at += std::ssize(bytes)) {
+  std::string bytes(kWalFrameHeaderBytes + page_size, '\0');
+  for (std::int64_t at = kWalHeaderBytes; wal.read(bytes.data(), std::ssize(bytes)); at += std::ssize(bytes)) {
     const std::string_view frame = bytes;
-    const WalChecksum wanted =
-        sum.after(frame.substr(0, 8), is_big_endian).after(frame.substr(kFrameHead), is_big_endian);
+    const WalChecksum wanted = sum.continued_over(frame.substr(0, 8), is_big_endian)
+                                   .continued_over(frame.substr(kWalFrameHeaderBytes), is_big_endian);
     sum = WalChecksum::stored_in(frame, 16);
     const bool is_valid = sum == wanted && salvage::page_number_at(frame, 0) != 0;
     if (is_valid && salt.empty()) salt = frame.substr(8, 8);
@@ -81,7 +81,7 @@ std::uint64_t commits_after_damage(const std::string& path, std::size_t page_siz
 
 // The later commits are not replayed: the bad frame's page may be unknown, and its older version would bring deleted
 // rows back. A single commit behind a bad frame is what a power cut leaves of a transaction that it has interrupted.
-std::string keep_damaged_wal(const std::string& real_path) {
+std::string save_copy_of_damaged_wal(const std::string& real_path) {
   const std::string wal = real_path + "-wal";
   if (length_of(wal) == 0 || !is_on_disk(real_path)) return {};
   const BareHandle unread = open_bare(real_path);
@@ -94,7 +94,7 @@ std::string keep_damaged_wal(const std::string& real_path) {
   std::error_code error;
   if (std::filesystem::copy_file(wal, kept, error)) {
     ::fsync(backends::FileDescriptor(::open(kept.c_str(), O_RDONLY | O_CLOEXEC)).get());
-    record_kept_copy(real_path, kept);
+    record_damaged_file_copy(real_path, kept);
   } else {
     ::unlink(kept.c_str());
   }

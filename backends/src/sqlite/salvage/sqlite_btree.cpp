@@ -11,38 +11,38 @@
 namespace waybill::sqlite::salvage {
 namespace {
 
-constexpr std::uint64_t kLargestRecord = INT32_MAX;
-constexpr std::size_t kSector = 512;
+constexpr std::uint64_t kMaxRecordBytes = INT32_MAX;
+constexpr std::size_t kSectorBytes = 512;
 
 /// Takes bytes from the front. Once too few were left, is_intact() is false and all results are worthless.
 class ByteReader {
  public:
-  explicit ByteReader(std::string_view bytes) : rest_(bytes) {}
+  explicit ByteReader(std::string_view bytes) : unread_bytes_(bytes) {}
 
   std::string_view take(std::uint64_t size) {
-    is_intact_ = is_intact_ && size <= rest_.size();
-    const std::string_view taken = rest_.substr(0, is_intact_ ? static_cast<std::size_t>(size) : 0);
-    rest_.remove_prefix(taken.size());
+    is_intact_ = is_intact_ && size <= unread_bytes_.size();
+    const std::string_view taken = unread_bytes_.substr(0, is_intact_ ? static_cast<std::size_t>(size) : 0);
+    unread_bytes_.remove_prefix(taken.size());
     return taken;
   }
-  std::uint64_t fixed(std::size_t size) {
+  std::uint64_t read_big_endian(std::size_t size) {
     const std::string_view bytes = take(size);
     return big_endian(bytes, 0, bytes.size());
   }
   std::uint64_t varint() {
     std::uint64_t value = 0;
     for (int i = 0; i < 8; ++i) {
-      const std::uint64_t byte = fixed(1);
+      const std::uint64_t byte = read_big_endian(1);
       value = value << 7 | (byte & 0x7f);
       if (byte < 0x80) return value;
     }
-    return value << 8 | fixed(1);
+    return value << 8 | read_big_endian(1);
   }
-  [[nodiscard]] std::size_t left() const noexcept { return rest_.size(); }
+  [[nodiscard]] std::size_t bytes_left() const noexcept { return unread_bytes_.size(); }
   [[nodiscard]] bool is_intact() const noexcept { return is_intact_; }
 
  private:
-  std::string_view rest_;
+  std::string_view unread_bytes_;
   bool is_intact_{true};
 };
 
@@ -55,17 +55,17 @@ std::uint64_t local_size(std::uint64_t size, std::uint64_t usable, bool has_rowi
   return with_full_overflow <= most ? with_full_overflow : least;
 }
 
-Cell parse_cell(const TreePage& page, std::string_view bytes, std::size_t at) {
+BtreeCell parse_cell(const BtreePage& page, std::string_view bytes, std::size_t at) {
   ByteReader reader(bytes.substr(at));
-  Cell cell;
-  if (!page.is_leaf) cell.child = static_cast<PageNumber>(reader.fixed(4));
+  BtreeCell cell;
+  if (!page.is_leaf) cell.child = static_cast<PageNumber>(reader.read_big_endian(4));
   if (page.has_records()) cell.size = reader.varint();
   if (page.has_rowids) cell.rowid = static_cast<std::int64_t>(reader.varint());
-  cell.local = reader.take(local_size(cell.size, bytes.size(), page.has_rowids));
-  if (cell.local.size() < cell.size) cell.overflow = static_cast<PageNumber>(reader.fixed(4));
-  cell.is_intact = reader.is_intact() && cell.size <= kLargestRecord;
+  cell.local_payload = reader.take(local_size(cell.size, bytes.size(), page.has_rowids));
+  if (cell.local_payload.size() < cell.size) cell.overflow = static_cast<PageNumber>(reader.read_big_endian(4));
+  cell.is_intact = reader.is_intact() && cell.size <= kMaxRecordBytes;
   cell.begin = at;
-  cell.end = bytes.size() - reader.left();
+  cell.end = bytes.size() - reader.bytes_left();
   return cell;
 }
 
@@ -81,7 +81,7 @@ Field parse_field(std::uint64_t serial_type, ByteReader& body) {
   if (serial_type == 0) return {SQLITE_NULL};
   const auto size = static_cast<std::size_t>(field_size(serial_type));
   const std::size_t unused_bits = 64 - 8 * size;
-  const std::int64_t value = static_cast<std::int64_t>(body.fixed(size) << unused_bits) >> unused_bits;
+  const std::int64_t value = static_cast<std::int64_t>(body.read_big_endian(size) << unused_bits) >> unused_bits;
   return {serial_type == 7 ? SQLITE_FLOAT : SQLITE_INTEGER, value};
 }
 
@@ -90,28 +90,28 @@ bool parse_fields(std::string_view bytes, std::vector<Field>& fields) {
   constexpr std::size_t kMostColumns = 32767;
   ByteReader body(bytes);
   const std::uint64_t head_size = body.varint();
-  ByteReader head(body.take(head_size - (bytes.size() - body.left())));
+  ByteReader head(body.take(head_size - (bytes.size() - body.bytes_left())));
   fields.clear();
-  while (head.left() != 0 && head.is_intact() && fields.size() < kMostColumns) {
+  while (head.bytes_left() != 0 && head.is_intact() && fields.size() < kMostColumns) {
     const std::uint64_t serial_type = head.varint();
     if (serial_type == 10 || serial_type == 11) return false;
     fields.push_back(parse_field(serial_type, body));
   }
-  return !fields.empty() && head.is_intact() && body.is_intact() && head.left() == 0 && body.left() == 0;
+  return !fields.empty() && head.is_intact() && body.is_intact() && head.bytes_left() == 0 && body.bytes_left() == 0;
 }
 
 /// It reads no overflow page, so a record with very many fields passes unseen.
-bool has_fitting_record(const Cell& cell) {
-  ByteReader local(cell.local);
-  std::uint64_t size = local.varint();
-  if (size > cell.local.size()) return size <= cell.size;
-  ByteReader head(local.take(size - (cell.local.size() - local.left())));
-  while (head.left() != 0 && head.is_intact() && size <= cell.size) {
+bool has_consistent_record_size(const BtreeCell& cell) {
+  ByteReader local_payload(cell.local_payload);
+  std::uint64_t size = local_payload.varint();
+  if (size > cell.local_payload.size()) return size <= cell.size;
+  ByteReader head(local_payload.take(size - (cell.local_payload.size() - local_payload.bytes_left())));
+  while (head.bytes_left() != 0 && head.is_intact() && size <= cell.size) {
     const std::uint64_t serial_type = head.varint();
     if (serial_type == 10 || serial_type == 11) return false;
     size += field_size(serial_type);
   }
-  return local.is_intact() && head.is_intact() && size == cell.size;
+  return local_payload.is_intact() && head.is_intact() && size == cell.size;
 }
 
 std::size_t start_of_content(std::string_view head) {
@@ -126,32 +126,32 @@ std::uint64_t big_endian(std::string_view bytes, std::size_t at, std::size_t siz
   return value;
 }
 
-std::optional<TreePage> parse_tree_page(std::string_view bytes, bool is_first_page) {
+std::optional<BtreePage> parse_tree_page(std::string_view bytes, bool is_first_page) {
   if (bytes.empty()) return std::nullopt;
   const std::string_view from_head = bytes.substr(is_first_page ? kFileHeaderSize : 0);
   ByteReader head(from_head);
-  const std::uint64_t type = head.fixed(1);
+  const std::uint64_t type = head.read_big_endian(1);
   if (type != 2 && type != 5 && type != 10 && type != 13) return std::nullopt;
-  TreePage page{.is_leaf = type > 5, .has_rowids = type % 2 == 1, .cells = {}};
+  BtreePage page{.is_leaf = type > 5, .has_rowids = type % 2 == 1, .cells = {}};
   head.take(2);
-  const std::uint64_t count = head.fixed(2);
+  const std::uint64_t count = head.read_big_endian(2);
   const std::size_t content = start_of_content(from_head);
   head.take(3);
-  if (!page.is_leaf) page.last_child = static_cast<PageNumber>(head.fixed(4));
-  if (content > bytes.size() || bytes.size() - head.left() + 2 * count > content) return std::nullopt;
+  if (!page.is_leaf) page.rightmost_child = static_cast<PageNumber>(head.read_big_endian(4));
+  if (content > bytes.size() || bytes.size() - head.bytes_left() + 2 * count > content) return std::nullopt;
   for (std::uint64_t i = 0; i < count; ++i) {
-    const auto at = static_cast<std::size_t>(head.fixed(2));
-    page.cells.push_back(at >= content && at < bytes.size() ? parse_cell(page, bytes, at) : Cell{});
+    const auto at = static_cast<std::size_t>(head.read_big_endian(2));
+    page.cells.push_back(at >= content && at < bytes.size() ? parse_cell(page, bytes, at) : BtreeCell{});
   }
   return page;
 }
 
-bool is_consistent(const TreePage& page, std::string_view bytes, bool is_first_page) {
+bool is_consistent(const BtreePage& page, std::string_view bytes, bool is_first_page) {
   constexpr std::size_t kSmallestBlock = 4;
   const std::string_view head = bytes.substr(is_first_page ? kFileHeaderSize : 0);
   std::vector<std::pair<std::size_t, std::size_t>> blocks;
-  for (const Cell& cell : page.cells) {
-    if (!cell.is_intact || (page.has_records() && !has_fitting_record(cell))) return false;
+  for (const BtreeCell& cell : page.cells) {
+    if (!cell.is_intact || (page.has_records() && !has_consistent_record_size(cell))) return false;
     blocks.emplace_back(cell.begin, std::max(cell.end, cell.begin + kSmallestBlock));
   }
   for (auto free = static_cast<std::size_t>(big_endian(head, 1, 2)); free != 0;) {
@@ -180,14 +180,14 @@ void UnreadableParts::add(RowidRange range) {
     ranges.push_back(range);
 }
 
-bool UnreadableParts::contain(std::int64_t rowid) const {
+bool UnreadableParts::contains_rowid(std::int64_t rowid) const {
   return std::any_of(ranges.begin(), ranges.end(),
                      [&](RowidRange range) { return rowid > range.after && rowid <= range.last; });
 }
 
-bool TreeReader::read_record(const Cell& cell, std::string& bytes, Record& record) const {
+bool BtreeReader::read_record(const BtreeCell& cell, std::string& bytes, Record& record) const {
   if (!cell.is_intact || cell.size / file_.page_size() > file_.pages()) return false;
-  bytes = cell.local;
+  bytes = cell.local_payload;
   PageNumber next = cell.overflow;
   while (bytes.size() < cell.size) {
     const std::string page = file_.read(next);
@@ -199,27 +199,27 @@ bool TreeReader::read_record(const Cell& cell, std::string& bytes, Record& recor
 }
 
 // A cell that begins in a bad sector shows it. One that only ends there would pass for a row, with other values.
-std::set<std::size_t> TreeReader::bad_sectors(const TreePage& page) const {
+std::set<std::size_t> BtreeReader::bad_sectors(const BtreePage& page) const {
   std::set<std::size_t> sectors;
-  if (file_.page_size() == kSector) return sectors;
+  if (file_.page_size() == kSectorBytes) return sectors;
   std::vector<Field> fields;
-  for (const Cell& cell : page.cells) {
-    const bool is_local = cell.local.size() == cell.size;
-    if (cell.begin != 0 && (!cell.is_intact || (is_local && !parse_fields(cell.local, fields))))
-      sectors.insert(cell.begin / kSector);
+  for (const BtreeCell& cell : page.cells) {
+    const bool is_local = cell.local_payload.size() == cell.size;
+    if (cell.begin != 0 && (!cell.is_intact || (is_local && !parse_fields(cell.local_payload, fields))))
+      sectors.insert(cell.begin / kSectorBytes);
   }
   return sectors;
 }
 
-bool TreeReader::read_records(PageNumber number, const TreePage& page, const RecordVisitor& visit) const {
+bool BtreeReader::read_records(PageNumber number, const BtreePage& page, const RecordVisitor& visit) const {
   const std::set<std::size_t> bad = bad_sectors(page);
   bool are_whole = true;
   std::string bytes;
   Record record{.page = number, .rowid = {}, .fields = {}};
-  for (const Cell& cell : page.cells) {
+  for (const BtreeCell& cell : page.cells) {
     if (page.has_rowids) record.rowid = cell.rowid;
-    const auto next_bad = bad.lower_bound(cell.begin / kSector);
-    if ((next_bad == bad.end() || *next_bad * kSector >= cell.end) && read_record(cell, bytes, record))
+    const auto next_bad = bad.lower_bound(cell.begin / kSectorBytes);
+    if ((next_bad == bad.end() || *next_bad * kSectorBytes >= cell.end) && read_record(cell, bytes, record))
       visit(record);
     else
       are_whole = false;
@@ -227,48 +227,48 @@ bool TreeReader::read_records(PageNumber number, const TreePage& page, const Rec
   return are_whole;
 }
 
-struct TreeReader::Walk {
-  const PageTest& belongs;
+struct BtreeReader::Walk {
+  const PagePredicate& belongs_to_tree;
   const RecordVisitor& visit;
-  UnreadableParts holes;
+  UnreadableParts unreadable_parts;
 };
 
-UnreadableParts TreeReader::walk(PageNumber root, const PageTest& belongs, const RecordVisitor& visit) {
-  Walk state{belongs, visit, {}};
+UnreadableParts BtreeReader::walk(PageNumber root, const PagePredicate& belongs_to_tree, const RecordVisitor& visit) {
+  Walk state{belongs_to_tree, visit, {}};
   descend(state, root, {}, 0);
-  return std::move(state.holes);
+  return std::move(state.unreadable_parts);
 }
 
-bool TreeReader::skip_tree(PageNumber root) {
-  return walk(root, [](PageNumber, const TreePage&) { return true; }, {}).pages.empty();
+bool BtreeReader::skip_tree(PageNumber root) {
+  return walk(root, [](PageNumber, const BtreePage&) { return true; }, {}).pages.empty();
 }
 
-void TreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int depth) {
+void BtreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int depth) {
   const std::string bytes = file_.read(number);
-  const std::optional<TreePage> page = parse_tree_page(bytes, number == 1);
-  if (!page || depth > kDeepestTree || is_page_used_[number] || !walk.belongs(number, *page)) {
-    walk.holes.add(range);
-    walk.holes.pages.insert(number);
+  const std::optional<BtreePage> page = parse_tree_page(bytes, number == 1);
+  if (!page || depth > kMaxTreeDepth || is_page_used_[number] || !walk.belongs_to_tree(number, *page)) {
+    walk.unreadable_parts.add(range);
+    walk.unreadable_parts.pages.insert(number);
     return;
   }
   is_page_used_[number] = true;
-  if (walk.visit && page->has_records() && !read_records(number, *page, walk.visit)) walk.holes.add(range);
+  if (walk.visit && page->has_records() && !read_records(number, *page, walk.visit)) walk.unreadable_parts.add(range);
   if (page->is_leaf) return;
-  for (const Cell& cell : page->cells) {
+  for (const BtreeCell& cell : page->cells) {
     const bool is_in_order = cell.is_intact && cell.rowid > range.after && cell.rowid <= range.last;
     const std::int64_t last = page->has_rowids && is_in_order ? cell.rowid : range.last;
     descend(walk, cell.child, {range.after, last}, depth + 1);
     if (page->has_rowids && is_in_order) range.after = last;
   }
-  descend(walk, page->last_child, range, depth + 1);
+  descend(walk, page->rightmost_child, range, depth + 1);
 }
 
-void TreeReader::visit_orphan_pages(const PageTest& take) {
+void BtreeReader::visit_orphan_pages(const PagePredicate& take) {
   if (page_uses_.empty()) page_uses_ = file_.page_uses();
   for (PageNumber number = 2; number <= file_.pages(); ++number) {
     if (is_page_used_[number] || page_uses_[number] == PageUse::free) continue;
     const std::string bytes = file_.read(number);
-    const std::optional<TreePage> page = parse_tree_page(bytes, false);
+    const std::optional<BtreePage> page = parse_tree_page(bytes, false);
     if (page && page->has_records() && !page->cells.empty()) is_page_used_[number] = take(number, *page);
   }
 }

@@ -31,7 +31,7 @@ class ScratchDatabase {
 
   [[nodiscard]] sqlite3* handle() const noexcept { return db_; }
   /// Runs the first statement of the text, and returns whether that has worked.
-  bool runs(const std::string& sql) {
+  bool try_run(const std::string& sql) {
     sqlite3_stmt* statement = nullptr;
     if (sqlite3_prepare_v2(db_, sql.c_str(), -1, &statement, nullptr) != SQLITE_OK) return false;
     sqlite3_step(statement);
@@ -45,21 +45,21 @@ class ScratchDatabase {
 /// The database is empty, so an index or a trigger lacks its table. That is no fault of its text.
 bool can_parse(const std::string& sql) {
   ScratchDatabase empty;
-  return empty.runs(sql) || std::string_view(sqlite3_errmsg(empty.handle())).starts_with("no such ");
+  return empty.try_run(sql) || std::string_view(sqlite3_errmsg(empty.handle())).starts_with("no such ");
 }
 
-std::optional<Definition> definition_in(const Record& record, int encoding) {
+std::optional<SchemaEntry> definition_in(const Record& record, int encoding) {
   const std::vector<Field>& fields = record.fields;
   if (!record.rowid || fields.size() != 5 || fields[1].type != SQLITE_TEXT) return std::nullopt;
-  Definition found{text_of(fields[0], encoding), text_of(fields[1], encoding), text_of(fields[2], encoding),
-                   static_cast<PageNumber>(fields[3].integer), text_of(fields[4], encoding)};
+  SchemaEntry found{text_of(fields[0], encoding), text_of(fields[1], encoding), text_of(fields[2], encoding),
+                    static_cast<PageNumber>(fields[3].integer), text_of(fields[4], encoding)};
   const bool is_known =
       found.type == "table" || found.type == "index" || found.type == "view" || found.type == "trigger";
   if (!is_known || (!found.sql.empty() && sqlite3_strnicmp(found.sql.c_str(), "CREATE", 6) != 0)) return std::nullopt;
   return found;
 }
 
-bool mentions_a_collation(const Definition& definition) {
+bool mentions_a_collation(const SchemaEntry& definition) {
   return sqlite3_strlike("%COLLATE%", definition.sql.c_str(), 0) == 0;
 }
 
@@ -69,9 +69,9 @@ int refuse_functions(void* /*unused*/, int action, const char*, const char*, con
 
 }  // namespace
 
-std::vector<Definition> Definitions::trees_of(const std::string& table) const {
-  std::vector<Definition> trees;
-  for (const Definition& one : all)
+std::vector<SchemaEntry> SchemaEntries::table_and_indexes_of(const std::string& table) const {
+  std::vector<SchemaEntry> trees;
+  for (const SchemaEntry& one : all)
     if (one.root != 0 && sqlite3_stricmp(one.table.c_str(), table.c_str()) == 0)
       trees.insert(one.type == "table" ? trees.begin() : trees.end(), one);
   return trees;
@@ -90,25 +90,25 @@ std::string text_of(const Field& field, int encoding) {
   return text == nullptr ? std::string{} : std::string(text, static_cast<std::size_t>(sqlite3_column_bytes(echo, 0)));
 }
 
-Definitions read_definitions(const RawFile& file, TreeReader& reader, bool are_pages_whole) {
+SchemaEntries read_definitions(const RawFile& file, BtreeReader& reader, bool are_pages_whole) {
   const int encoding = file.header().encoding;
-  Definitions definitions;
-  std::map<std::int64_t, Definition> by_rowid;
+  SchemaEntries definitions;
+  std::map<std::int64_t, SchemaEntry> by_rowid;
   const auto add = [&](const Record& record) {
-    std::optional<Definition> found = definition_in(record, encoding);
+    std::optional<SchemaEntry> found = definition_in(record, encoding);
     if (found && !is_garbled(*found, are_pages_whole))
       by_rowid.emplace(*record.rowid, std::move(*found));
     else
       definitions.is_whole = false;
   };
-  const auto has_rowids = [](PageNumber, const TreePage& page) { return page.has_rowids; };
-  const UnreadableParts holes = reader.walk(1, has_rowids, add);
-  if (!holes.ranges.empty()) definitions.is_whole = false;
-  if (!holes.pages.empty())
-    reader.visit_orphan_pages([&](PageNumber number, const TreePage& page) {
+  const auto has_rowids = [](PageNumber, const BtreePage& page) { return page.has_rowids; };
+  const UnreadableParts unreadable_parts = reader.walk(1, has_rowids, add);
+  if (!unreadable_parts.ranges.empty()) definitions.is_whole = false;
+  if (!unreadable_parts.pages.empty())
+    reader.visit_orphan_pages([&](PageNumber number, const BtreePage& page) {
       bool are_all = page.has_rowids;
       const auto test = [&](const Record& record) {
-        are_all = are_all && definition_in(record, encoding) && holes.contain(*record.rowid);
+        are_all = are_all && definition_in(record, encoding) && unreadable_parts.contains_rowid(*record.rowid);
       };
       if (are_all) reader.read_records(number, page, test);
       if (are_all) reader.read_records(number, page, add);
@@ -121,7 +121,7 @@ Definitions read_definitions(const RawFile& file, TreeReader& reader, bool are_p
   return definitions;
 }
 
-bool is_garbled(const Definition& definition, bool are_pages_whole) {
+bool is_garbled(const SchemaEntry& definition, bool are_pages_whole) {
   constexpr std::size_t kHalfASector = 256;
   constexpr std::ptrdiff_t kControlsOfNoise = 16;  // A sector of noise has 54 on average.
   const std::string& sql = definition.sql;
@@ -135,13 +135,13 @@ bool is_garbled(const Definition& definition, bool are_pages_whole) {
 }
 
 // A CHECK and a DEFAULT may call functions: a salvage turns the first off, and gives each column its stored value.
-bool needs_no_functions(std::span<const Definition> trees) {
+bool needs_no_functions(std::span<const SchemaEntry> trees) {
   if (trees.empty() || trees.front().type != "table") return false;
   ScratchDatabase scratch;
-  if (!scratch.runs(trees.front().sql)) return false;
+  if (!scratch.try_run(trees.front().sql)) return false;
   sqlite3_set_authorizer(scratch.handle(), &refuse_functions, nullptr);
-  for (const Definition& index : trees.subspan(1))
-    if (!index.sql.empty() && !scratch.runs(index.sql)) return false;
+  for (const SchemaEntry& index : trees.subspan(1))
+    if (!index.sql.empty() && !scratch.try_run(index.sql)) return false;
   sqlite3_set_authorizer(scratch.handle(), nullptr, nullptr);
   const bool has_collation = std::any_of(trees.begin(), trees.end(), mentions_a_collation);
   Statements statements(driver_of(scratch.handle()));
@@ -149,12 +149,12 @@ bool needs_no_functions(std::span<const Definition> trees) {
 }
 
 // Unlike CREATE TABLE, loading a definition needs none of its functions and collations.
-std::int64_t constraint_indexes(const Definition& table) {
+std::int64_t constraint_indexes(const SchemaEntry& table) {
   ScratchDatabase scratch;
   Statements statements(driver_of(scratch.handle()));
   statements.driver().execute("CREATE TABLE waybill_root (a); PRAGMA writable_schema = ON", "read the definitions");
   statements.get(sql::sqlite::redefine_root).add("waybill_root", table.type, table.name, table.table, table.sql).run();
-  scratch.runs("PRAGMA writable_schema = RESET");
+  scratch.try_run("PRAGMA writable_schema = RESET");
   return first_integer(statements.get(sql::sqlite::constraint_indexes).add(table.name)).value_or(0);
 }
 

@@ -11,7 +11,7 @@
 namespace waybill::sqlite::salvage {
 
 /// A row of sqlite_schema.
-struct Definition {
+struct SchemaEntry {
   std::string type;
   std::string name;
   std::string table;  ///< The name again, unless it is an index or a trigger.
@@ -19,29 +19,30 @@ struct Definition {
   std::string sql;  ///< Empty for the index of a constraint.
 };
 
-struct Definitions {
-  std::vector<Definition> all;  ///< In the order in which they were made.
+struct SchemaEntries {
+  std::vector<SchemaEntry> all;  ///< In the order in which they were made.
   bool is_whole{true};
 
   /// Returns the table, if its definition is there, and its indexes.
-  [[nodiscard]] std::vector<Definition> trees_of(const std::string& table) const;
+  [[nodiscard]] std::vector<SchemaEntry> table_and_indexes_of(const std::string& table) const;
 };
 
 /// Returns a text of the file in UTF-8.
 [[nodiscard]] std::string text_of(const Field& field, int encoding);
 
-/// Also finds the definitions below a lost page. `are_pages_whole` is the verdict of PageCheck on the first tree.
-[[nodiscard]] Definitions read_definitions(const RawFile& file, TreeReader& reader, bool are_pages_whole);
+/// Also finds the definitions below a lost page. `are_pages_whole` is the verdict of PageChecker on the first tree.
+[[nodiscard]] SchemaEntries read_definitions(const RawFile& file, BtreeReader& reader, bool are_pages_whole);
 
 /// Returns whether a disk has overwritten a part of the text. On whole pages that takes the traces of a sector of
 /// zeros, ones or noise, since an application may write Latin-1 or a control character into a comment or a default.
-[[nodiscard]] bool is_garbled(const Definition& definition, bool are_pages_whole);
+[[nodiscard]] bool is_garbled(const SchemaEntry& definition, bool are_pages_whole);
 
 /// Returns whether a table's rows can be inserted again without calling any function or collation. The application may
-/// have replaced each of those, also SQLite's own such as lower() and NOCASE. `trees` is a result of trees_of().
-[[nodiscard]] bool needs_no_functions(std::span<const Definition> trees);
+/// have replaced each of those, also SQLite's own such as lower() and NOCASE. `trees` is a result of
+/// table_and_indexes_of().
+[[nodiscard]] bool needs_no_functions(std::span<const SchemaEntry> trees);
 
 /// Returns how many indexes the constraints of this table need.
-[[nodiscard]] std::int64_t constraint_indexes(const Definition& table);
+[[nodiscard]] std::int64_t constraint_indexes(const SchemaEntry& table);
 
 }  // namespace waybill::sqlite::salvage

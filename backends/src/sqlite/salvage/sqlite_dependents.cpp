@@ -15,7 +15,7 @@ namespace waybill::sqlite::salvage {
 namespace {
 
 /// The tables in which FTS5 keeps an index, by the ends of their names.
-constexpr std::array<const char*, 5> kFullTextParts{"_content", "_config", "_data", "_idx", "_docsize"};
+constexpr std::array<const char*, 5> kFts5ShadowTableSuffixes{"_content", "_config", "_data", "_idx", "_docsize"};
 
 /// Runs it in one transaction, and returns whether that has worked.
 bool try_script(sqlite3* db, const std::string& sql) {
@@ -25,11 +25,11 @@ bool try_script(sqlite3* db, const std::string& sql) {
 }
 
 /// FTS5 can't even open a table that lacks a part of its index, so it is made anew around its content and settings.
-std::string recreation_of(Statements& draft, const std::string& table, const std::string& definition) {
+std::string recreate_fts5_table_sql(Statements& draft, const std::string& table, const std::string& definition) {
   std::string before = "PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE type = 'table' AND name = " +
                        backends::enclosed(table, '\'') + "; PRAGMA writable_schema = RESET; ";
   std::string after;
-  for (const std::string part : kFullTextParts) {
+  for (const std::string part : kFts5ShadowTableSuffixes) {
     const std::string name = quoted_name(table + part);
     if (!first_integer(draft.get("SELECT 1 FROM sqlite_schema WHERE name = ?1 AND sql GLOB 'CREATE TABLE [''\"]*'")
                            .add(table + part)))
@@ -71,18 +71,18 @@ bool is_self_contained_fts5(const std::string& definition) {
 }
 
 /// Returns what became of the table, or nothing if it is as it was. The command is that of sqlite.org/fts5.html.
-std::string mend_virtual_table(sqlite3* db, const std::string& table, const std::string& definition,
-                               const TableNames& lacking_rows, bool may_lack_definitions) {
+std::string repair_virtual_table(sqlite3* db, const std::string& table, const std::string& definition,
+                                 const TableNames& tables_lacking_rows, bool may_lack_definitions) {
   Statements statements(driver_of(db));
   if (is_self_contained_fts5(definition)) {
     const auto is_incomplete = [&](const char* part) {
-      return lacking_rows.contains(table + part) ||
+      return tables_lacking_rows.contains(table + part) ||
              (may_lack_definitions && !backends::has_table(statements, table + part));
     };
-    if (std::none_of(kFullTextParts.begin(), kFullTextParts.end(), is_incomplete)) return {};
+    if (std::none_of(kFts5ShadowTableSuffixes.begin(), kFts5ShadowTableSuffixes.end(), is_incomplete)) return {};
     const std::string name = quoted_name(table);
     const std::string command = "INSERT INTO " + name + " (" + name + ") VALUES ('rebuild')";
-    if (try_script(db, recreation_of(statements, table, definition) + command))
+    if (try_script(db, recreate_fts5_table_sql(statements, table, definition) + command))
       return "was rebuilt from the rows that are left";
   }
   return "has to be checked by your application";
@@ -90,24 +90,25 @@ std::string mend_virtual_table(sqlite3* db, const std::string& table, const std:
 
 }  // namespace
 
-std::string mend_dependents(sqlite3* draft, const TableNames& lacking_rows, bool may_lack_definitions) {
+std::string repair_dependent_objects(sqlite3* draft, const TableNames& tables_lacking_rows, bool may_lack_definitions) {
   Statements statements(driver_of(draft));
   statements.driver().execute("PRAGMA legacy_alter_table = ON; PRAGMA writable_schema = RESET", "rebuild");
-  if (lacking_rows.empty() && !may_lack_definitions) return {};
+  if (tables_lacking_rows.empty() && !may_lack_definitions) return {};
   std::string words = may_lack_definitions ? rename_orphaned_shadow_tables(draft, statements) : "";
   const auto read_pair = [](const Statement& row) {
     return std::pair{std::string(row.text(0)), std::string(row.text(1))};
   };
   for (const auto& [table, definition] :
        rows_of(statements.get("SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0"), read_pair))
-    if (const std::string result = mend_virtual_table(draft, table, definition, lacking_rows, may_lack_definitions);
+    if (const std::string result =
+            repair_virtual_table(draft, table, definition, tables_lacking_rows, may_lack_definitions);
         !result.empty())
       words += "; the virtual table " + printable_line(table) + " " + result;
   // The check fails as a whole if a foreign key names columns that are not unique, or needs a collation.
   backends::tolerating({ErrorCode::schema}, [&] {
     Statement& broken = statements.get("SELECT `table`, parent, count(*) FROM pragma_foreign_key_check GROUP BY 1, 2");
     for (const Query row(broken); row->next();)
-      if (may_lack_definitions || lacking_rows.contains(row->text(1)))
+      if (may_lack_definitions || tables_lacking_rows.contains(row->text(1)))
         words += "; " + printable_line(row->text(0)) + " has " + counted(row->count(2), "reference") +
                  " to rows that " + printable_line(row->text(1)) + " lacks";
   });

@@ -16,74 +16,78 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-std::vector<Tree::Column> columns_of(Statement& list) {
+std::vector<TableOrIndex::Column> columns_of(Statement& list) {
   return rows_of(list, [](const Statement& row) {
     const std::string type(row.text(1));
     const auto has = [&](const char* pattern) { return sqlite3_strlike(pattern, type.c_str(), 0) == 0; };
     const int usual = has("%INT%") ? SQLITE_INTEGER : has("%CHAR%") || has("%TEXT%") ? SQLITE_TEXT : 0;
-    return Tree::Column{std::string(row.text(0)), usual, row.integer(2) != 0, row.integer(3) != 0, row.integer(4) != 0,
-                        row.integer(5) != 0};
+    return TableOrIndex::Column{std::string(row.text(0)), usual,
+                                row.integer(2) != 0,      row.integer(3) != 0,
+                                row.integer(4) != 0,      row.integer(5) != 0};
   });
 }
 
 /// Returns nothing if columns have taken all three names of a rowid, which then nobody can ask for.
-std::string name_of_rowid(const std::vector<Tree::Column>& columns) {
-  for (const Tree::Column& column : columns)
+std::string name_of_rowid(const std::vector<TableOrIndex::Column>& columns) {
+  for (const TableOrIndex::Column& column : columns)
     if (column.is_rowid) return quoted_name(column.name);
   for (const char* name : {"rowid", "_rowid_", "oid"}) {
-    const auto has_it = [&](const Tree::Column& column) { return sqlite3_stricmp(column.name.c_str(), name) == 0; };
+    const auto has_it = [&](const TableOrIndex::Column& column) {
+      return sqlite3_stricmp(column.name.c_str(), name) == 0;
+    };
     if (std::none_of(columns.begin(), columns.end(), has_it)) return name;
   }
   return {};
 }
 
-bool is_insertable_column(const Tree::Column& column) { return !column.is_generated && !column.is_rowid; }
+bool is_insertable_column(const TableOrIndex::Column& column) { return !column.is_generated && !column.is_rowid; }
 
 }  // namespace
 
 std::string quoted_name(std::string_view name) { return backends::enclosed(name, '`'); }
 
-Tree::Fit Tree::fit(const Record& record) const {
-  if (record.rowid.has_value() != has_rowids || record.fields.size() > columns.size()) return Fit::no;
+TableOrIndex::RecordMatch TableOrIndex::fit(const Record& record) const {
+  if (record.rowid.has_value() != has_rowids || record.fields.size() > columns.size()) return RecordMatch::no;
   bool is_exact = record.fields.size() == columns.size();
   for (std::size_t i = 0; i < columns.size(); ++i) {
     const Column& column = columns[i];
     const bool is_there = i < record.fields.size();
     const int type = is_there ? record.fields[i].type : SQLITE_NULL;
     if (column.is_rowid ? type != SQLITE_NULL
-                        : type == SQLITE_NULL && column.is_required && (is_there || !column.has_default))
-      return Fit::no;
-    if (type != SQLITE_NULL && column.usual_type != 0 && type != column.usual_type) is_exact = false;
+                        : type == SQLITE_NULL && column.is_not_null && (is_there || !column.has_default))
+      return RecordMatch::no;
+    if (type != SQLITE_NULL && column.declared_storage_class != 0 && type != column.declared_storage_class)
+      is_exact = false;
   }
-  return is_exact ? Fit::exactly : Fit::loosely;
+  return is_exact ? RecordMatch::exactly : RecordMatch::loosely;
 }
 
-Draft::Draft(sqlite3* db, int encoding)
+DraftDatabase::DraftDatabase(sqlite3* db, int encoding)
     : db_(db),
       encoding_(encoding),
       statements_(driver_of(db)),
       insert_(nullptr, &sqlite3_finalize),
       select_(nullptr, &sqlite3_finalize) {}
 
-bool Draft::check_result_code(int code) {
+bool DraftDatabase::check_result_code(int code) {
   if (code == SQLITE_OK || code == SQLITE_DONE || code == SQLITE_ROW) return true;
   if (code != SQLITE_ERROR && code != SQLITE_CONSTRAINT && code != SQLITE_MISMATCH && code != SQLITE_TOOBIG)
     throw_last_error(db_, "rebuild");
   return false;
 }
 
-Draft::Prepared Draft::prepare(const std::string& sql) {
+DraftDatabase::StatementHandle DraftDatabase::prepare(const std::string& sql) {
   sqlite3_stmt* statement = nullptr;
   (void)check_result_code(sqlite3_prepare_v2(db_, sql.c_str(), -1, &statement, nullptr));
   return {statement, &sqlite3_finalize};
 }
 
-bool Draft::try_run(const std::string& sql) {
-  const Prepared statement = prepare(sql);
+bool DraftDatabase::try_run(const std::string& sql) {
+  const StatementHandle statement = prepare(sql);
   return statement != nullptr && check_result_code(sqlite3_step(statement.get()));
 }
 
-void Draft::bind(sqlite3_stmt* statement, int place, const Field& field) const {
+void DraftDatabase::bind(sqlite3_stmt* statement, int place, const Field& field) const {
   const std::string_view bytes = field.bytes;
   if (field.type == SQLITE_INTEGER)
     sqlite3_bind_int64(statement, place, field.integer);
@@ -98,13 +102,13 @@ void Draft::bind(sqlite3_stmt* statement, int place, const Field& field) const {
     sqlite3_bind_null(statement, place);
 }
 
-std::vector<Tree> Draft::trees(const std::function<bool(const std::string& table)>& is_wanted) {
-  std::vector<Tree> trees = rows_of(statements_.get(texts::salvage_trees), [](const Statement& row) {
-    return Tree{
-        .name = std::string(row.text(0)), .table = std::string(row.text(1)), .has_every_row = row.integer(2) != 0};
+std::vector<TableOrIndex> DraftDatabase::trees(const std::function<bool(const std::string& table)>& is_wanted) {
+  std::vector<TableOrIndex> trees = rows_of(statements_.get(texts::salvage_trees), [](const Statement& row) {
+    return TableOrIndex{
+        .name = std::string(row.text(0)), .table = std::string(row.text(1)), .indexes_every_row = row.integer(2) != 0};
   });
-  std::erase_if(trees, [&](const Tree& tree) { return !is_wanted(tree.table); });
-  for (Tree& tree : trees) {
+  std::erase_if(trees, [&](const TableOrIndex& tree) { return !is_wanted(tree.table); });
+  for (TableOrIndex& tree : trees) {
     tree.columns = columns_of(statements_.get(texts::salvage_key_columns).add(tree.name, tree.table));
     tree.has_rowids = tree.columns.empty();
     if (!tree.has_rowids) continue;
@@ -114,12 +118,12 @@ std::vector<Tree> Draft::trees(const std::function<bool(const std::string& table
   return trees;
 }
 
-bool Draft::insert(const Tree& table, const Record& record) {
-  return table.fit(record) != Tree::Fit::no && write(table, record);
+bool DraftDatabase::insert(const TableOrIndex& table, const Record& record) {
+  return table.fit(record) != TableOrIndex::RecordMatch::no && write(table, record);
 }
 
 // Columns that are newer than the record are left out, and so get their defaults.
-bool Draft::write(const Tree& table, const Record& record) {
+bool DraftDatabase::write(const TableOrIndex& table, const Record& record) {
   const bool has_rowid = !table.rowid.empty();
   if (prepared_insert_key_.first != table.name || prepared_insert_key_.second != record.fields.size()) {
     std::string names = has_rowid ? "," + table.rowid : "";
@@ -142,7 +146,7 @@ bool Draft::write(const Tree& table, const Record& record) {
   return check_result_code(sqlite3_reset(insert_.get())) && sqlite3_changes(db_) == 1;
 }
 
-bool Draft::has_row(const Tree& table, std::int64_t rowid) {
+bool DraftDatabase::has_row(const TableOrIndex& table, std::int64_t rowid) {
   if (std::exchange(prepared_select_table_, &table) != &table)
     select_ = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid + " = ?");
   sqlite3_bind_int64(select_.get(), 1, rowid);
@@ -150,18 +154,18 @@ bool Draft::has_row(const Tree& table, std::int64_t rowid) {
   return check_result_code(sqlite3_reset(select_.get())) && is_there;
 }
 
-bool Draft::has_entry(const Tree& table, const Tree& index, const Record& entry) {
-  const Prepared select = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid + " = ? AND " +
-                                  quoted_name(index.columns.front().name) + " IS ?");
+bool DraftDatabase::has_row_for_index_entry(const TableOrIndex& table, const TableOrIndex& index, const Record& entry) {
+  const StatementHandle select = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid +
+                                         " = ? AND " + quoted_name(index.columns.front().name) + " IS ?");
   if (select == nullptr) return false;
   bind(select.get(), 1, entry.fields.back());
   bind(select.get(), 2, entry.fields.front());
   return sqlite3_step(select.get()) == SQLITE_ROW;
 }
 
-std::string Draft::put_aside(const Record& record) {
+std::string DraftDatabase::put_aside(const Record& record) {
   const std::string name = "waybill_lost_and_found_" + std::to_string(record.fields.size());
-  Tree table{.name = name, .table = name, .columns = {{"page"}, {"id"}}};
+  TableOrIndex table{.name = name, .table = name, .columns = {{"page"}, {"id"}}};
   Record row;
   row.fields = {{SQLITE_INTEGER, record.page}, {record.rowid ? SQLITE_INTEGER : SQLITE_NULL, record.rowid.value_or(0)}};
   std::string columns = "page, id";

@@ -12,36 +12,36 @@ struct sqlite3_stmt;
 namespace waybill::sqlite::salvage {
 
 /// A table or an index, with its columns in the order of a record's fields.
-struct Tree {
+struct TableOrIndex {
   struct Column {
     std::string name;
-    int usual_type{0};  ///< SQLITE_INTEGER or SQLITE_TEXT if the declared type says so, else 0.
-    bool is_required{false};
+    int declared_storage_class{0};  ///< SQLITE_INTEGER or SQLITE_TEXT if the declared type says so, else 0.
+    bool is_not_null{false};
     bool has_default{false};
     bool is_generated{false};
     bool is_rowid{false};  ///< An INTEGER PRIMARY KEY, whose field is NULL.
   };
-  enum class Fit { no, loosely, exactly };
+  enum class RecordMatch { no, loosely, exactly };
 
   std::string name;
   std::string table;  ///< The name again, unless the tree is an index.
   bool has_rowids{false};
-  bool has_every_row{false};  ///< The tree is an index without a WHERE.
+  bool indexes_every_row{false};  ///< The tree is an index without a WHERE.
   std::vector<Column> columns{};
   std::string rowid{};  ///< A name for the rowid in SQL.
   PageNumber root{0};   ///< The root in the damaged file, or 0 if that is not known.
-  UnreadableParts holes{};
+  UnreadableParts unreadable_parts{};
 
   [[nodiscard]] bool is_index() const { return name != table; }
   /// A record fits loosely if it is older than a column, or has a value of another type than was declared.
-  [[nodiscard]] Fit fit(const Record& record) const;
+  [[nodiscard]] RecordMatch fit(const Record& record) const;
 };
 
 /// Inserts records from the damaged file into the draft's tables. Records that belong to no known table go to
 /// lost-and-found tables.
-class Draft {
+class DraftDatabase {
  public:
-  Draft(sqlite3* db, int encoding);
+  DraftDatabase(sqlite3* db, int encoding);
 
   [[nodiscard]] Statements& statements() noexcept { return statements_; }
   /// Returns a text of the damaged file in UTF-8.
@@ -49,29 +49,29 @@ class Draft {
   /// Runs one statement, and returns false if SQLite refuses it. Throws StorageError if the disk fails.
   bool try_run(const std::string& sql);
   /// Returns the wanted tables, then their unique indexes, then the others.
-  [[nodiscard]] std::vector<Tree> trees(const std::function<bool(const std::string& table)>& is_wanted);
+  [[nodiscard]] std::vector<TableOrIndex> trees(const std::function<bool(const std::string& table)>& is_wanted);
   /// Returns false if the table refuses the row.
-  [[nodiscard]] bool insert(const Tree& table, const Record& record);
-  [[nodiscard]] bool has_row(const Tree& table, std::int64_t rowid);
+  [[nodiscard]] bool insert(const TableOrIndex& table, const Record& record);
+  [[nodiscard]] bool has_row(const TableOrIndex& table, std::int64_t rowid);
   /// Returns whether the table has a row with the entry's rowid and its first value.
-  [[nodiscard]] bool has_entry(const Tree& table, const Tree& index, const Record& entry);
+  [[nodiscard]] bool has_row_for_index_entry(const TableOrIndex& table, const TableOrIndex& index, const Record& entry);
   /// Keeps a record that is no table's row, and returns the name of the table that holds it.
   std::string put_aside(const Record& record);
 
  private:
-  using Prepared = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
-  [[nodiscard]] Prepared prepare(const std::string& sql);
+  using StatementHandle = std::unique_ptr<sqlite3_stmt, int (*)(sqlite3_stmt*)>;
+  [[nodiscard]] StatementHandle prepare(const std::string& sql);
   [[nodiscard]] bool check_result_code(int code);
-  [[nodiscard]] bool write(const Tree& table, const Record& record);
+  [[nodiscard]] bool write(const TableOrIndex& table, const Record& record);
   void bind(sqlite3_stmt* statement, int place, const Field& field) const;
 
   sqlite3* db_;
   int encoding_;
   Statements statements_;
-  Prepared insert_;
+  StatementHandle insert_;
   std::pair<std::string, std::size_t> prepared_insert_key_;  ///< The table and the number of fields.
-  Prepared select_;
-  const Tree* prepared_select_table_{nullptr};
+  StatementHandle select_;
+  const TableOrIndex* prepared_select_table_{nullptr};
 };
 
 [[nodiscard]] std::string quoted_name(std::string_view name);

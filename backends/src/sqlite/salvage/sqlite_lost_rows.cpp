@@ -14,37 +14,37 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-constexpr std::size_t kMostRangesNamed = 10;
-constexpr int kMostSalvagesListed = 10;
+constexpr std::size_t kMaxRangesInReport = 10;
+constexpr int kMaxSalvagesKept = 10;
 
 struct LostIds {
-  std::vector<RowidRange> named;
+  std::vector<RowidRange> reported_ranges;
   bool has_more{false};
   bool has_unknown{false};
   double count{0};  ///< Ids may lie so far apart that no integer holds the sum.
 };
 
-LostIds ids_of(Statement& ranges) {
+LostIds read_lost_ids(Statement& ranges) {
   LostIds ids;
   for (const Query row(ranges); row->next();) {
     ids.has_unknown = ids.has_unknown || row->is_null(1);
     if (row->is_null(1)) continue;
     const RowidRange range{std::max(row->integer(0), INT64_MIN + 1) - 1, row->integer(1)};
     ids.count += static_cast<double>(static_cast<std::uint64_t>(range.last) - static_cast<std::uint64_t>(range.after));
-    if (!ids.named.empty() && ids.named.back().last == range.after)
-      ids.named.back().last = range.last;
-    else if (ids.named.size() < kMostRangesNamed)
-      ids.named.push_back(range);
+    if (!ids.reported_ranges.empty() && ids.reported_ranges.back().last == range.after)
+      ids.reported_ranges.back().last = range.last;
+    else if (ids.reported_ranges.size() < kMaxRangesInReport)
+      ids.reported_ranges.push_back(range);
     else
       ids.has_more = true;
   }
   return ids;
 }
 
-std::string in_words(const LostIds& ids) {
+std::string describe_lost_ids(const LostIds& ids) {
   std::string words = ids.count == 1 ? "the id " : "the ids ";
-  for (const RowidRange& range : ids.named) {
-    words += (&range == ids.named.data() ? "" : ", ") + std::to_string(range.after + 1);
+  for (const RowidRange& range : ids.reported_ranges) {
+    words += (&range == ids.reported_ranges.data() ? "" : ", ") + std::to_string(range.after + 1);
     if (range.last != range.after + 1) words += " to " + std::to_string(range.last);
   }
   return words + (ids.has_more      ? " and more, listed in waybill_salvage_loss"
@@ -52,7 +52,7 @@ std::string in_words(const LostIds& ids) {
                                     : "");
 }
 
-std::string some_names(const std::vector<std::string>& tables) {
+std::string abbreviated_name_list(const std::vector<std::string>& tables) {
   constexpr std::size_t kMost = 5;
   std::string names;
   for (std::size_t i = 0; i < std::min(tables.size(), kMost); ++i)
@@ -60,11 +60,13 @@ std::string some_names(const std::vector<std::string>& tables) {
   return tables.size() <= kMost ? names : names + " and " + counted(tables.size() - kMost, "more table");
 }
 
-enum class Certainty { exact, bounded, unbounded };
+enum class LossCountCertainty { exact, bounded, unbounded };
 
-std::string lost_events(std::int64_t count, Certainty certainty) {
-  if (count == 0) return certainty == Certainty::exact ? "no event is lost" : "events may be lost";
-  const char* bound = certainty == Certainty::exact ? "" : certainty == Certainty::bounded ? "at most " : "about ";
+std::string describe_lost_event_count(std::int64_t count, LossCountCertainty certainty) {
+  if (count == 0) return certainty == LossCountCertainty::exact ? "no event is lost" : "events may be lost";
+  const char* bound = certainty == LossCountCertainty::exact     ? ""
+                      : certainty == LossCountCertainty::bounded ? "at most "
+                                                                 : "about ";
   return bound + counted(static_cast<std::uint64_t>(count), "event") + (count == 1 ? " is lost" : " are lost");
 }
 
@@ -72,12 +74,12 @@ std::string lost_events(std::int64_t count, Certainty certainty) {
 
 void LostRows::begin() {
   draft_.driver().execute(std::string(texts::create_salvage_loss), "rebuild");
-  time_ = first_time(draft_.get(texts::next_salvage_time).add(time_)).value_or(time_);
-  draft_.get(texts::forget_old_salvages).add(kMostSalvagesListed - 1).run();
+  salvage_time_ = first_time(draft_.get(texts::next_salvage_time).add(salvage_time_)).value_or(salvage_time_);
+  draft_.get(texts::forget_old_salvages).add(kMaxSalvagesKept - 1).run();
 }
 
 Statement& LostRows::statement(std::string_view text, const std::string& table) {
-  return draft_.get(text).add(time_, table);
+  return draft_.get(text).add(salvage_time_, table);
 }
 
 void LostRows::add_row(const std::string& table, std::int64_t id, std::string_view key) {
@@ -89,19 +91,19 @@ void LostRows::add_range(const std::string& table, std::optional<std::int64_t> f
   statement(texts::add_salvage_loss, table).add(first, last, nullptr).run();
 }
 
-void LostRows::end_rows(const std::string& table, bool is_whole) {
+void LostRows::finish_index_comparison(const std::string& table, bool is_whole) {
   if (is_whole)
     tables_with_exact_losses_.insert(table);
   else
     statement(texts::forget_salvage_loss, table).run();
 }
 
-void LostRows::add_holes(const Tree& table, std::optional<std::int64_t> last_id) {
+void LostRows::add_unreadable_ranges(const TableOrIndex& table, std::optional<std::int64_t> last_id) {
   tables_with_estimated_losses_.insert(table.name);
   if (table.rowid.empty()) return add_range(table.name, std::nullopt, std::nullopt);
   const std::string rowids = "SELECT " + table.rowid + " FROM " + quoted_name(table.name) + " WHERE " + table.rowid +
                              " BETWEEN ?1 + 1 AND ?2 ORDER BY 1";
-  for (RowidRange hole : table.holes.ranges) {
+  for (RowidRange hole : table.unreadable_parts.ranges) {
     if (hole.after == INT64_MIN && hole.last > 0) hole.after = 0;
     const auto present = draft_.prepare_rendered(rowids);
     for (const Query row(present->add(hole.after, hole.last)); row->next(); hole.after = row->integer(0))
@@ -120,32 +122,33 @@ LostRows::Summary LostRows::summary(const std::set<std::string>& event_tables, s
   for (const auto* some : {&tables_with_exact_losses_, &tables_with_estimated_losses_})
     tables.insert(some->begin(), some->end());
   double events = 0;
-  Certainty certainty = Certainty::exact;
+  LossCountCertainty certainty = LossCountCertainty::exact;
   std::string details;
-  TableNames lacking_rows;
+  TableNames tables_lacking_rows;
   std::vector<std::string> without_ids;
   for (const std::string& table : tables) {
-    const LostIds ids = ids_of(statement(texts::salvage_losses, table));
-    if (ids.named.empty() && !ids.has_unknown) continue;
-    if (!own_.contains(table)) lacking_rows.insert(table);
+    const LostIds ids = read_lost_ids(statement(texts::salvage_losses, table));
+    if (ids.reported_ranges.empty() && !ids.has_unknown) continue;
+    if (!waybill_tables_.contains(table)) tables_lacking_rows.insert(table);
     const bool is_estimated = tables_with_estimated_losses_.contains(table);
-    if (ids.named.empty())
-      without_ids.insert(own_.contains(table) ? without_ids.end() : without_ids.begin(), table);
+    if (ids.reported_ranges.empty())
+      without_ids.insert(waybill_tables_.contains(table) ? without_ids.end() : without_ids.begin(), table);
     else
-      details += "; " + printable_line(table) + (is_estimated ? " may lack " : " lacks ") + in_words(ids);
+      details += "; " + printable_line(table) + (is_estimated ? " may lack " : " lacks ") + describe_lost_ids(ids);
     if (!event_tables.contains(table)) continue;
     const auto most = max_lost_by_table.find(table);
     events += most == max_lost_by_table.end() ? ids.count : std::min(ids.count, static_cast<double>(most->second));
-    if (is_estimated) certainty = std::max(certainty, ids.has_unknown ? Certainty::unbounded : Certainty::bounded);
+    if (is_estimated)
+      certainty = std::max(certainty, ids.has_unknown ? LossCountCertainty::unbounded : LossCountCertainty::bounded);
   }
-  if (!without_ids.empty()) details += "; " + some_names(without_ids) + " may lack rows";
+  if (!without_ids.empty()) details += "; " + abbreviated_name_list(without_ids) + " may lack rows";
   for (const auto& [table, rows] : put_aside)
     details += "; " + table + " holds " + counted(rows, "row") + " that can't be proven to belong to a table";
   for (const std::string& definition : definitions) details += "; the " + printable_line(definition) + " is lost";
   if (may_lack_definitions) details += "; definitions of your own tables, indexes, views or triggers may be missing";
   for (const std::string& remark : remarks) details += "; " + remark;
   const auto count = static_cast<std::int64_t>(std::min(events, static_cast<double>(most_rows)));
-  return {count, lost_events(count, certainty) + details, lacking_rows};
+  return {count, describe_lost_event_count(count, certainty) + details, tables_lacking_rows};
 }
 
 }  // namespace waybill::sqlite::salvage

@@ -14,17 +14,20 @@ namespace waybill::sqlite::salvage {
 /// the lost rows are known exactly. Otherwise only ranges of ids are known, in which rows may have been.
 class LostRows {
  public:
-  LostRows(Statements& draft, Timestamp now, const TableNames& own) : draft_(draft), time_(now), own_(own) {}
+  LostRows(Statements& draft, Timestamp now, const TableNames& own)
+      : draft_(draft), salvage_time_(now), waybill_tables_(own) {}
 
   /// Call it before the others, once the draft has the rows of earlier salvages.
   void begin();
   /// Records a row that an index knows and its table lacks. `key` is the first column of the index, if it is a text.
   void add_row(const std::string& table, std::int64_t id, std::string_view key);
   /// Ends a table's add_row() calls, and takes them back unless the index was whole.
-  void end_rows(const std::string& table, bool is_whole);
-  [[nodiscard]] bool is_exact(const std::string& table) const { return tables_with_exact_losses_.contains(table); }
+  void finish_index_comparison(const std::string& table, bool is_whole);
+  [[nodiscard]] bool has_exact_losses(const std::string& table) const {
+    return tables_with_exact_losses_.contains(table);
+  }
   /// Records the ids in the table's holes that it lacks. Some of them may have been deleted, or never used.
-  void add_holes(const Tree& table, std::optional<std::int64_t> last_id);
+  void add_unreadable_ranges(const TableOrIndex& table, std::optional<std::int64_t> last_id);
   /// An end that is not known is nullopt.
   void add_range(const std::string& table, std::optional<std::int64_t> first, std::optional<std::int64_t> last);
   [[nodiscard]] std::int64_t last_id(const std::string& table);
@@ -32,7 +35,7 @@ class LostRows {
   struct Summary {
     std::int64_t events{0};
     std::string words;
-    TableNames lacking_rows;  ///< The tables of the application that may lack some.
+    TableNames tables_lacking_rows;  ///< The tables of the application that may lack some.
   };
   /// `most_rows` is how many rows the file can have held.
   [[nodiscard]] Summary summary(const std::set<std::string>& event_tables, std::int64_t most_rows);
@@ -47,8 +50,8 @@ class LostRows {
   [[nodiscard]] Statement& statement(std::string_view text, const std::string& table);
 
   Statements& draft_;
-  Timestamp time_;  ///< Tells this salvage's rows from those of earlier ones.
-  const TableNames& own_;
+  Timestamp salvage_time_;  ///< Tells this salvage's rows from those of earlier ones.
+  const TableNames& waybill_tables_;
   std::set<std::string> tables_with_exact_losses_;
   std::set<std::string> tables_with_estimated_losses_;
 };

@@ -8,18 +8,19 @@
 namespace waybill::sqlite::salvage {
 
 /// The result of checking a file's pages.
-struct Inspection {
-  Definitions definitions;
-  std::string first_damage;    ///< In words. Empty if there is none.
-  TableNames broken;           ///< The tables that have a broken page, or whose indexes have one.
-  bool is_file_broken{false};  ///< The header, the definitions, the free list or the pointer map is broken.
-  std::int64_t tree_pages{0};  ///< How many pages the inspected tables have with their indexes, if they are whole.
+struct PageCheckResult {
+  SchemaEntries definitions;
+  std::string first_damage_description;  ///< In words. Empty if there is none.
+  TableNames broken;                     ///< The tables that have a broken page, or whose indexes have one.
+  bool is_file_broken{false};            ///< The header, the definitions, the free list or the pointer map is broken.
+  std::int64_t btree_page_count{
+      0};  ///< How many pages the inspected tables have with their indexes, if they are whole.
 };
 
 /// Reads the header and the definitions.
-[[nodiscard]] Inspection inspect_definitions(const RawFile& file, TreeReader& reader);
+[[nodiscard]] PageCheckResult inspect_definitions(const RawFile& file, BtreeReader& reader);
 /// Reads those, the free list, and the trees of the tables in `only`, or of all for a nullptr. Its memory is a bit for
 /// each page.
-[[nodiscard]] Inspection inspect(const RawFile& file, TreeReader& reader, const TableNames* only);
+[[nodiscard]] PageCheckResult inspect(const RawFile& file, BtreeReader& reader, const TableNames* only);
 
 }  // namespace waybill::sqlite::salvage

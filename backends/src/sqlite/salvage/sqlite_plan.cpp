@@ -12,47 +12,47 @@ namespace waybill::sqlite::salvage {
 namespace {
 
 /// A table can't be used without the indexes of its constraints, whose rows in sqlite_schema may be lost.
-bool lacks_an_index(const std::vector<Definition>& trees) {
-  const auto is_of_a_constraint = [](const Definition& tree) { return tree.sql.empty(); };
+bool lacks_an_index(const std::vector<SchemaEntry>& trees) {
+  const auto is_of_a_constraint = [](const SchemaEntry& tree) { return tree.sql.empty(); };
   return std::count_if(trees.begin(), trees.end(), is_of_a_constraint) < constraint_indexes(trees.front());
 }
 
 }  // namespace
 
-bool can_rebuild(std::vector<Definition> trees, const TableNames& own) {
+bool can_rebuild(std::vector<SchemaEntry> trees, const TableNames& own) {
   const std::string table = trees.front().table;
   // SQLite's own tables have no indexes, and a delivery table has only Waybill's.
   if (table.starts_with("sqlite_") || (own.contains(table) && !standard_tables().contains(table))) return true;
   if (table == backends::kOutboxName)
-    std::erase_if(trees, [](const Definition& tree) { return tree.name == "idx_outbox_drop"; });
+    std::erase_if(trees, [](const SchemaEntry& tree) { return tree.name == "idx_outbox_drop"; });
   return needs_no_functions(trees);
 }
 
-SalvagePlan plan_salvage(const Inspection& found, const TableNames& own) {
+SalvagePlan plan_salvage(const PageCheckResult& found, const TableNames& own) {
   SalvagePlan plan{.definitions = found.definitions,
                    .own = own,
-                   .copied = {},
-                   .left_broken = {},
-                   .mends_anything = found.is_file_broken};
-  for (const Definition& table : found.definitions.all) {
+                   .tables_to_copy = {},
+                   .unrepairable_tables = {},
+                   .repairs_anything = found.is_file_broken};
+  for (const SchemaEntry& table : found.definitions.all) {
     if (table.type != "table" || table.root == 0) continue;
-    const std::vector<Definition> trees = found.definitions.trees_of(table.name);
-    const auto is_listed = [&](const Definition& tree) { return found.broken.contains(tree.table); };
+    const std::vector<SchemaEntry> trees = found.definitions.table_and_indexes_of(table.name);
+    const auto is_listed = [&](const SchemaEntry& tree) { return found.broken.contains(tree.table); };
     const bool is_broken = std::any_of(trees.begin(), trees.end(), is_listed);
     const bool is_incomplete = !found.definitions.is_whole && lacks_an_index(trees);
     // The losses are worked out from the rows of Waybill's tables and from the sequences, so those are always read.
     const bool is_read = own.contains(table.name) || table.name == "sqlite_sequence";
     if ((is_broken || is_incomplete || is_read) && can_rebuild(trees, own)) {
-      plan.mends_anything = plan.mends_anything || is_broken;
+      plan.repairs_anything = plan.repairs_anything || is_broken;
       continue;
     }
-    if (is_incomplete) throw StorageError(ErrorCode::corrupt, left_broken_words({table.name}));
-    (is_broken ? plan.left_broken : plan.copied).insert(table.name);
+    if (is_incomplete) throw StorageError(ErrorCode::corrupt, describe_unrepairable_tables({table.name}));
+    (is_broken ? plan.unrepairable_tables : plan.tables_to_copy).insert(table.name);
   }
   return plan;
 }
 
-std::string left_broken_words(const TableNames& tables) {
+std::string describe_unrepairable_tables(const TableNames& tables) {
   std::string names;
   for (const std::string& table : tables) names += (names.empty() ? "" : ", ") + printable_line(table);
   return "only your application can rebuild the " + std::string(tables.size() == 1 ? "table " : "tables ") + names +

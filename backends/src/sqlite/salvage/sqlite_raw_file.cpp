@@ -15,11 +15,11 @@ namespace waybill::sqlite::salvage {
 namespace {
 
 constexpr std::string_view kMagic{"SQLite format 3\0", 16};
-constexpr std::uint32_t kSmallestPage = 512;
-constexpr std::uint32_t kLargestPage = 65536;
-constexpr std::uint32_t kSmallestUsable = 480;
-constexpr std::int64_t kSample = 4 << 20;  // So much of a file tells its page size.
-constexpr std::uint32_t kLockByte = 1U << 30;
+constexpr std::uint32_t kMinPageBytes = 512;
+constexpr std::uint32_t kMaxPageBytes = 65536;
+constexpr std::uint32_t kMinUsablePageBytes = 480;
+constexpr std::int64_t kPageSizeProbeBytes = 4 << 20;  // So much of a file tells its page size.
+constexpr std::uint32_t kLockByteOffset = 1U << 30;
 
 std::string bytes_at(sqlite3_file* file, std::int64_t offset, std::size_t size) {
   std::string bytes(size, '\0');
@@ -28,27 +28,27 @@ std::string bytes_at(sqlite3_file* file, std::int64_t offset, std::size_t size) 
 }
 
 bool is_page_size(std::uint32_t size) {
-  return std::has_single_bit(size) && size >= kSmallestPage && size <= kLargestPage;
+  return std::has_single_bit(size) && size >= kMinPageBytes && size <= kMaxPageBytes;
 }
 
 /// Returns 0 unless `page` begins with a header.
 std::uint32_t page_size_in(std::string_view page) {
   if (page.size() < kFileHeaderSize || !page.starts_with(kMagic) || page.substr(21, 3) != "\x40\x20\x20") return 0;
   const auto size = static_cast<std::uint32_t>(big_endian(page, 16, 2));
-  return size == 1 ? kLargestPage : is_page_size(size) ? size : 0;
+  return size == 1 ? kMaxPageBytes : is_page_size(size) ? size : 0;
 }
 
 // With too small a size no page has room for its cells, and with too large a size most pages are passed over.
 std::uint32_t likeliest_page_size(sqlite3_file* file) {
-  const std::int64_t end = std::min(size_of(file), kSample);
+  const std::int64_t end = std::min(size_of(file), kPageSizeProbeBytes);
   std::uint32_t best = 0;
   int most = 0;
-  for (std::uint32_t size = kSmallestPage; size <= kLargestPage; size *= 2) {
+  for (std::uint32_t size = kMinPageBytes; size <= kMaxPageBytes; size *= 2) {
     int found = 0;
     for (std::int64_t at = 0; at < end; at += size) {
       const std::string bytes = bytes_at(file, at, size);
-      const std::optional<TreePage> page = parse_tree_page(bytes, at == 0);
-      if (page && std::all_of(page->cells.begin(), page->cells.end(), std::mem_fn(&Cell::is_intact))) ++found;
+      const std::optional<BtreePage> page = parse_tree_page(bytes, at == 0);
+      if (page && std::all_of(page->cells.begin(), page->cells.end(), std::mem_fn(&BtreeCell::is_intact))) ++found;
     }
     if (found > most) best = size;
     most = std::max(most, found);
@@ -60,7 +60,7 @@ FileHeader header_of(std::string_view first, std::string_view second) {
   FileHeader header;
   const auto word = [&](std::size_t at) { return page_number_at(first, at); };
   if (first.empty() || page_size_in(first) != first.size() ||
-      first.size() - big_endian(first, 20, 1) < kSmallestUsable) {
+      first.size() - big_endian(first, 20, 1) < kMinUsablePageBytes) {
     // With auto-vacuum the second page is a pointer map, whose first entry says that the third is a root.
     header.auto_vacuum = second.empty() || second.starts_with(std::string_view{"\1\0\0\0\0", 5}) ? 2 : 0;
     return header;
@@ -98,13 +98,14 @@ bool resembles_a_database(sqlite3_file* file) {
 // Like SQLite, it passes over the frames that a checkpoint has moved: a writer may be overwriting those.
 RawFile::RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal)
     : file_(file), wal_(wal), page_size_(page_size) {
-  const WalIndex index = wal != nullptr ? steady_wal_index_of(file) : WalIndex{};
+  const WalIndex index = wal != nullptr ? consistent_wal_index_of(file) : WalIndex{};
   has_commits_in_wal_ = index.frames != 0;
   for (const PageNumber page : pages_of_frames(file, index.moved, index.frames))
-    frames_.emplace_back(page, index.moved + frames_.size());
-  std::sort(frames_.begin(), frames_.end());
-  pages_ = static_cast<PageNumber>(size_of(file) / page_size);
-  if (!frames_.empty()) pages_ = std::max(pages_, std::min(frames_.back().first, index.pages));
+    wal_frames_by_page_.emplace_back(page, index.moved + wal_frames_by_page_.size());
+  std::sort(wal_frames_by_page_.begin(), wal_frames_by_page_.end());
+  page_count_ = static_cast<PageNumber>(size_of(file) / page_size);
+  if (!wal_frames_by_page_.empty())
+    page_count_ = std::max(page_count_, std::min(wal_frames_by_page_.back().first, index.pages));
   header_ = header_of(read(1), read(2));
 }
 
@@ -119,17 +120,19 @@ std::optional<RawFile> RawFile::of(sqlite3* db) {
 }
 
 std::string RawFile::read(PageNumber number) const {
-  if (number == 0 || number > pages_) return {};
-  const auto behind = std::upper_bound(frames_.begin(), frames_.end(), std::pair{number, UINT32_MAX});
-  std::string page = behind != frames_.begin() && behind[-1].first == number
-                         ? bytes_at(wal_, wal_frame_offset(behind[-1].second, page_size_) + kFrameHead, page_size_)
-                         : bytes_at(file_, (std::int64_t{number} - 1) * page_size_, page_size_);
+  if (number == 0 || number > page_count_) return {};
+  const auto behind =
+      std::upper_bound(wal_frames_by_page_.begin(), wal_frames_by_page_.end(), std::pair{number, UINT32_MAX});
+  std::string page =
+      behind != wal_frames_by_page_.begin() && behind[-1].first == number
+          ? bytes_at(wal_, wal_frame_offset(behind[-1].second, page_size_) + kWalFrameHeaderBytes, page_size_)
+          : bytes_at(file_, (std::int64_t{number} - 1) * page_size_, page_size_);
   if (!page.empty()) page.resize(page_size_ - header_.reserved);
   return page;
 }
 
 std::vector<PageUse> RawFile::page_uses() const {
-  std::vector<PageUse> uses(std::size_t{pages_} + 1, PageUse::in_use);
+  std::vector<PageUse> uses(std::size_t{page_count_} + 1, PageUse::in_use);
   const std::string first = header_.is_intact ? read(1) : std::string{};
   std::int64_t missing = first.empty() ? -1 : std::int64_t{page_number_at(first, 36)};
   for (PageNumber trunk = first.empty() ? 0 : page_number_at(first, 32); trunk != 0 && missing > 0;) {
@@ -139,55 +142,56 @@ std::vector<PageUse> RawFile::page_uses() const {
     trunk = page_number_at(read(trunk), 0);
   }
   // Without the whole free list, only a pointer map proves that a page is in use.
-  for (PageNumber page = 2; missing != 0 && page <= pages_; ++page) {
+  for (PageNumber page = 2; missing != 0 && page <= page_count_; ++page) {
     const int type = pointer_map_entry(page).type;
-    uses[page] = type == MapEntry::root || type == MapEntry::child ? PageUse::in_use
-                 : type == MapEntry::free                          ? PageUse::free
-                                                                   : PageUse::unknown;
+    uses[page] = type == PointerMapEntry::root || type == PointerMapEntry::child ? PageUse::in_use
+                 : type == PointerMapEntry::free                                 ? PageUse::free
+                                                                                 : PageUse::unknown;
   }
-  for (PageNumber page = 2; missing != 0 && header_.auto_vacuum == 0 && page <= pages_; ++page) mark_free(page, uses);
+  for (PageNumber page = 2; missing != 0 && header_.auto_vacuum == 0 && page <= page_count_; ++page)
+    mark_free(page, uses);
   // A file that has shrunk keeps its old end until the next checkpoint.
-  for (PageNumber page = pages_; header_.pages != 0 && page > header_.pages; --page) uses[page] = PageUse::free;
+  for (PageNumber page = page_count_; header_.pages != 0 && page > header_.pages; --page) uses[page] = PageUse::free;
   return uses;
 }
 
 std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageUse>& uses) const {
-  const PageNumber last = std::max(pages_, header_.pages);
+  const PageNumber last = std::max(page_count_, header_.pages);
   const std::string page = read(trunk);
   if (page.empty() || page_number_at(page, 0) > last || page_number_at(page, 4) > page.size() / 4 - 2) return {};
   std::vector<PageNumber> leaves(page_number_at(page, 4));
   for (std::size_t i = 0; i < leaves.size(); ++i) leaves[i] = page_number_at(page, 8 + 4 * i);
   if (std::any_of(leaves.begin(), leaves.end(), [&](PageNumber leaf) { return leaf < 2 || leaf > last; })) return {};
   for (const PageNumber leaf : leaves)
-    if (leaf <= pages_) uses[leaf] = PageUse::free;
+    if (leaf <= page_count_) uses[leaf] = PageUse::free;
   return leaves.size();
 }
 
-PageNumber RawFile::map_page_of(PageNumber number) const {
+PageNumber RawFile::pointer_map_page_of(PageNumber number) const {
   if (header_.auto_vacuum == 0 || number < 2) return 0;
-  const PageNumber group = (page_size_ - header_.reserved) / kMapEntrySize + 1;
+  const PageNumber group = (page_size_ - header_.reserved) / kPointerMapEntryBytes + 1;
   const PageNumber map = (number - 2) / group * group + 2;
-  return map == kLockByte / page_size_ + 1 ? map + 1 : map;
+  return map == kLockByteOffset / page_size_ + 1 ? map + 1 : map;
 }
 
 bool RawFile::is_reserved(PageNumber number) const {
-  return number == kLockByte / page_size_ + 1 || number == map_page_of(number);
+  return number == kLockByteOffset / page_size_ + 1 || number == pointer_map_page_of(number);
 }
 
-MapEntry RawFile::pointer_map_entry(PageNumber number) const {
-  const PageNumber map = map_page_of(number);
+PointerMapEntry RawFile::pointer_map_entry(PageNumber number) const {
+  const PageNumber map = pointer_map_page_of(number);
   if (map == 0 || number <= map) return {};
-  if (last_map_page_.first != map) last_map_page_ = {map, read(map)};
-  const std::string& bytes = last_map_page_.second;
+  if (cached_pointer_map_page_.first != map) cached_pointer_map_page_ = {map, read(map)};
+  const std::string& bytes = cached_pointer_map_page_.second;
   if (bytes.empty()) return {};
-  const std::size_t at = std::size_t{number - map - 1} * kMapEntrySize;
+  const std::size_t at = std::size_t{number - map - 1} * kPointerMapEntryBytes;
   const PageNumber parent = page_number_at(bytes, at + 1);
-  return parent <= std::max(pages_, header_.pages) ? MapEntry{bytes[at], parent} : MapEntry{};
+  return parent <= std::max(page_count_, header_.pages) ? PointerMapEntry{bytes[at], parent} : PointerMapEntry{};
 }
 
 PageNumber RawFile::parent_of(PageNumber number) const {
   const auto [type, parent] = pointer_map_entry(number);
-  return type == MapEntry::child ? parent : 0;
+  return type == PointerMapEntry::child ? parent : 0;
 }
 
 }  // namespace waybill::sqlite::salvage

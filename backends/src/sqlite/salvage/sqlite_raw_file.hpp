@@ -31,13 +31,13 @@ struct FileHeader {
 };
 
 /// An entry of the pointer map, which a file with auto-vacuum has: what a page is, and which page points to it.
-struct MapEntry {
+struct PointerMapEntry {
   enum Type { unknown, root, free, first_overflow, later_overflow, child };
   int type{unknown};
   PageNumber parent{0};
-  bool operator==(const MapEntry&) const = default;
+  bool operator==(const PointerMapEntry&) const = default;
 };
-inline constexpr std::uint32_t kMapEntrySize = 5;
+inline constexpr std::uint32_t kPointerMapEntryBytes = 5;
 
 /// Takes the size from the WAL or the header, or else from what the pages look like. Returns 0 if nothing does.
 [[nodiscard]] std::uint32_t page_size_of(sqlite3_file* file, const std::string& wal_path);
@@ -64,7 +64,7 @@ class RawFile {
   [[nodiscard]] const FileHeader& header() const noexcept { return header_; }
   [[nodiscard]] std::uint32_t page_size() const noexcept { return page_size_; }
   /// Returns the last page that is on the disk.
-  [[nodiscard]] PageNumber pages() const noexcept { return pages_; }
+  [[nodiscard]] PageNumber pages() const noexcept { return page_count_; }
   /// Returns the page without its reserved bytes, or nothing if the file lacks any of it or the disk can't read it.
   [[nodiscard]] std::string read(PageNumber number) const;
   /// Returns what is known of each page, by its number.
@@ -72,13 +72,13 @@ class RawFile {
   /// Returns the page that the pointer map names as the parent of a tree's page, or 0.
   [[nodiscard]] PageNumber parent_of(PageNumber number) const;
   /// Returns an unknown type if the file has no pointer map or it can't be read.
-  [[nodiscard]] MapEntry pointer_map_entry(PageNumber number) const;
+  [[nodiscard]] PointerMapEntry pointer_map_entry(PageNumber number) const;
   /// Returns the page of the pointer map that has the entry of this page, or 0 if there is no such map.
-  [[nodiscard]] PageNumber map_page_of(PageNumber number) const;
+  [[nodiscard]] PageNumber pointer_map_page_of(PageNumber number) const;
   /// Returns whether the page is part of the pointer map, or is the one that SQLite leaves empty for its locks.
   [[nodiscard]] bool is_reserved(PageNumber number) const;
   /// Returns whether the file ends before its last page does.
-  [[nodiscard]] bool is_cut() const noexcept { return !has_commits_in_wal_ && pages_ < header_.pages; }
+  [[nodiscard]] bool is_truncated() const noexcept { return !has_commits_in_wal_ && page_count_ < header_.pages; }
 
  private:
   /// Marks the pages that a trunk of the free list names. Returns how many, or nothing if the page is no trunk.
@@ -87,11 +87,12 @@ class RawFile {
   sqlite3_file* file_;
   sqlite3_file* wal_;
   std::uint32_t page_size_;
-  PageNumber pages_{0};
-  std::vector<std::pair<PageNumber, std::uint32_t>> frames_;  ///< Sorted, so a page's latest frame comes last.
+  PageNumber page_count_{0};
+  std::vector<std::pair<PageNumber, std::uint32_t>>
+      wal_frames_by_page_;  ///< Sorted, so a page's latest frame comes last.
   bool has_commits_in_wal_{false};
   FileHeader header_;
-  mutable std::pair<PageNumber, std::string> last_map_page_;
+  mutable std::pair<PageNumber, std::string> cached_pointer_map_page_;
 };
 
 }  // namespace waybill::sqlite::salvage

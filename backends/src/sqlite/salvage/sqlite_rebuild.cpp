@@ -19,11 +19,11 @@ namespace waybill::sqlite::salvage {
 namespace {
 
 namespace texts = sql::sqlite;
-using Fit = Tree::Fit;
+using RecordMatch = TableOrIndex::RecordMatch;
 
-constexpr std::string_view kSequences = "sqlite_sequence";
+constexpr std::string_view kSequenceTable = "sqlite_sequence";
 // The versions are recorded anew if they are lost.
-constexpr std::string_view kVersions = "waybill_schema";
+constexpr std::string_view kSchemaVersionTable = "waybill_schema";
 
 /// Rebuilds tables from the records of a damaged file.
 ///
@@ -31,54 +31,55 @@ constexpr std::string_view kVersions = "waybill_schema";
 /// then found by scanning the file. Their rows are inserted only if a single table can own the page and the page is
 /// proven to be in use, because a free page may hold rows that were deleted. Otherwise they go to a lost-and-found
 /// table. Finally the intact indexes tell which rows are missing.
-class Rebuild {
+class TableRebuilder {
  public:
-  Rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, LostRows& lost)
-      : file_(damaged), reader_(reader), plan_(plan), draft_(draft), lost_(lost) {}
+  TableRebuilder(const RawFile& damaged, BtreeReader& reader, const SalvagePlan& plan, DraftDatabase& draft,
+                 LostRows& lost)
+      : file_(damaged), reader_(reader), plan_(plan), draft_(draft), lost_rows_(lost) {}
 
   void run(std::int64_t marked_id) {
-    lost_.may_lack_definitions = !plan_.definitions.is_whole;
+    lost_rows_.may_lack_definitions = !plan_.definitions.is_whole;
     create_trees();
-    skip_tree(plan_.copied);
-    for (Tree& tree : trees_)
+    skip_tree(plan_.tables_to_copy);
+    for (TableOrIndex& tree : trees_)
       if (!tree.is_index()) copy_table(tree);
-    skip_tree(plan_.left_broken);
-    adopt_orphans(true);
+    skip_tree(plan_.unrepairable_tables);
+    recover_orphan_pages(true);
     remove_zeroed_events();
-    lost_.begin();
-    for (Tree& tree : trees_)
+    lost_rows_.begin();
+    for (TableOrIndex& tree : trees_)
       if (tree.is_index()) compare_with_index(tree);
-    adopt_orphans(false);
+    recover_orphan_pages(false);
     prevent_id_reuse(marked_id);
     record_remaining_definitions();
   }
 
  private:
   [[nodiscard]] bool is_rebuilt(const std::string& table) const {
-    return !plan_.copied.contains(table) && !plan_.left_broken.contains(table);
+    return !plan_.tables_to_copy.contains(table) && !plan_.unrepairable_tables.contains(table);
   }
 
   void skip_tree(const TableNames& tables) {
-    for (const Definition& tree : plan_.definitions.all)
+    for (const SchemaEntry& tree : plan_.definitions.all)
       if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.skip_tree(tree.root);
   }
 
-  void record_lost_definition(const Definition& definition) {
-    lost_.may_lack_definitions = true;
-    lost_.definitions.push_back(definition.type + " " + definition.name);
+  void record_lost_definition(const SchemaEntry& definition) {
+    lost_rows_.may_lack_definitions = true;
+    lost_rows_.definitions.push_back(definition.type + " " + definition.name);
   }
 
   /// The plan has not judged an index whose table has lost its definition. Waybill may have created that table again.
-  bool may_create(const Definition& index) {
-    if (plan_.definitions.trees_of(index.table).front().type == "table") return true;
+  bool may_create(const SchemaEntry& index) {
+    if (plan_.definitions.table_and_indexes_of(index.table).front().type == "table") return true;
     const auto table = first_text(draft_.statements().get(texts::definition_of).add(index.table));
     return table && can_rebuild({{"table", index.table, index.table, 0, *table}, index}, plan_.own);
   }
 
-  void create(const Definition& definition) {
+  void create(const SchemaEntry& definition) {
     // SQLite creates these two tables only as a side effect.
     if (definition.name == "sqlite_stat1") draft_.try_run("ANALYZE sqlite_schema");
-    if (definition.name == kSequences &&
+    if (definition.name == kSequenceTable &&
         draft_.try_run("CREATE TABLE waybill_former (id INTEGER PRIMARY KEY AUTOINCREMENT)"))
       draft_.try_run("DROP TABLE waybill_former");
     if (definition.name.starts_with("sqlite_")) return;
@@ -89,26 +90,27 @@ class Rebuild {
   // Indexes come before the rows, since sorting a whole table would need memory or temporary files.
   void create_trees() {
     for (const bool indexes : {false, true}) {
-      for (const Definition& definition : plan_.definitions.all)
+      for (const SchemaEntry& definition : plan_.definitions.all)
         if (definition.root != 0 && (definition.type == "index") == indexes && is_rebuilt(definition.table))
           create(definition);
-      if (!lost_.may_lack_definitions) continue;
+      if (!lost_rows_.may_lack_definitions) continue;
       for (const backends::MissingPart& part : missing_own_parts(draft_.statements()))
         if (part.index.empty() != indexes && (!indexes || part.table != backends::kJobsName) && is_rebuilt(part.table))
           draft_.try_run(part.text);
     }
     trees_ = draft_.trees([&](const std::string& table) { return is_rebuilt(table); });
-    for (const Definition& definition : plan_.definitions.all) {
+    for (const SchemaEntry& definition : plan_.definitions.all) {
       if (definition.root == 0 || !is_rebuilt(definition.table)) continue;
-      if (Tree* tree = find(definition.name))
+      if (TableOrIndex* tree = find(definition.name))
         tree->root = definition.root;
       else if (definition.type == "index" || definition.name.starts_with("sqlite_"))
         knows_all_trees_ &= reader_.skip_tree(definition.root);
     }
   }
 
-  Tree* find(std::string_view name) {
-    const auto found = std::find_if(trees_.begin(), trees_.end(), [&](const Tree& tree) { return tree.name == name; });
+  TableOrIndex* find(std::string_view name) {
+    const auto found =
+        std::find_if(trees_.begin(), trees_.end(), [&](const TableOrIndex& tree) { return tree.name == name; });
     return found == trees_.end() ? nullptr : &*found;
   }
 
@@ -117,151 +119,163 @@ class Rebuild {
     if (record.fields.size() != 2 || record.fields[1].type != SQLITE_INTEGER) return false;
     const std::string table = draft_.text_of(record.fields[0]);
     const bool is_there = !is_rebuilt(table) || find(table) != nullptr;
-    if (is_there) sequences_[table] = record.fields[1].integer;
+    if (is_there) last_id_by_table_[table] = record.fields[1].integer;
     return is_there;
   }
 
-  void place(const Tree* table, const Record& record) {
-    if (table != nullptr && (table->name == kSequences ? remember_sequence(record) : draft_.insert(*table, record)))
+  void insert_or_put_aside(const TableOrIndex* table, const Record& record) {
+    if (table != nullptr && (table->name == kSequenceTable ? remember_sequence(record) : draft_.insert(*table, record)))
       return;
-    ++lost_.put_aside[draft_.put_aside(record)];
+    ++lost_rows_.put_aside[draft_.put_aside(record)];
   }
 
-  void copy_table(Tree& table) {
-    const auto belongs = [&](PageNumber number, const TreePage& page) {
+  void copy_table(TableOrIndex& table) {
+    const auto belongs_to_tree = [&](PageNumber number, const BtreePage& page) {
       if (page.has_rowids != table.has_rowids) return false;
       bool fits = !page.has_records() || page.cells.empty();
       if (!fits)
-        reader_.read_records(number, page, [&](const Record& one) { fits = fits || table.fit(one) != Fit::no; });
+        reader_.read_records(number, page,
+                             [&](const Record& one) { fits = fits || table.fit(one) != RecordMatch::no; });
       return fits || !page.is_leaf;
     };
-    table.holes = reader_.walk(table.root, belongs, [&](const Record& record) { place(&table, record); });
+    table.unreadable_parts =
+        reader_.walk(table.root, belongs_to_tree, [&](const Record& record) { insert_or_put_aside(&table, record); });
   }
 
   // Types alone can't tell an index from a table WITHOUT ROWID whose definition is lost, but the rebuilt rows can.
-  bool is_of_an_index(PageNumber number, const TreePage& page) {
+  bool is_of_an_index(PageNumber number, const BtreePage& page) {
     bool is_found = false;
-    for (const Tree& index : trees_) {
-      const Tree* table = index.is_index() && !index.holes.pages.empty() ? find(index.table) : nullptr;
+    for (const TableOrIndex& index : trees_) {
+      const TableOrIndex* table =
+          index.is_index() && !index.unreadable_parts.pages.empty() ? find(index.table) : nullptr;
       if (table == nullptr || page.has_rowids) continue;
       reader_.read_records(number, page, [&](const Record& entry) {
-        is_found = is_found || (index.fit(entry) == Fit::exactly && draft_.has_entry(*table, index, entry));
+        is_found = is_found ||
+                   (index.fit(entry) == RecordMatch::exactly && draft_.has_row_for_index_entry(*table, index, entry));
       });
     }
     return is_found;
   }
 
   /// Returns the tree that has lost the page's ancestor, as far as the pointer map leads.
-  const Tree* owner_by_pointer_map(PageNumber number) const {
-    for (int depth = 0; depth < kDeepestTree && (number = file_.parent_of(number)) != 0; ++depth)
-      for (const Tree& tree : trees_)
-        if (tree.holes.pages.contains(number)) return &tree;
+  const TableOrIndex* owner_by_pointer_map(PageNumber number) const {
+    for (int depth = 0; depth < kMaxTreeDepth && (number = file_.parent_of(number)) != 0; ++depth)
+      for (const TableOrIndex& tree : trees_)
+        if (tree.unreadable_parts.pages.contains(number)) return &tree;
     return nullptr;
   }
 
   /// Returns the trees that the page may come from. Only facts rule one out: it has lost no page, or it could not hold
   /// the records, or their rowids. Waybill's events are told by their many columns, also if definitions are missing.
-  std::vector<const Tree*> possible_owners(PageNumber number, const TreePage& page) {
-    if (const Tree* owner = owner_by_pointer_map(number)) return {owner};
-    std::vector<const Tree*> possible;
-    std::vector<const Tree*> exact;
-    for (const Tree& tree : trees_) {
-      if (tree.holes.pages.empty() || tree.has_rowids != page.has_rowids) continue;
-      Fit worst = Fit::exactly;
+  std::vector<const TableOrIndex*> possible_owners(PageNumber number, const BtreePage& page) {
+    if (const TableOrIndex* owner = owner_by_pointer_map(number)) return {owner};
+    std::vector<const TableOrIndex*> possible;
+    std::vector<const TableOrIndex*> exact;
+    for (const TableOrIndex& tree : trees_) {
+      if (tree.unreadable_parts.pages.empty() || tree.has_rowids != page.has_rowids) continue;
+      RecordMatch worst = RecordMatch::exactly;
       reader_.read_records(number, page, [&](const Record& record) {
-        worst = std::min(worst, record.rowid && !tree.holes.contain(*record.rowid) ? Fit::no : tree.fit(record));
+        worst =
+            std::min(worst, record.rowid && !tree.unreadable_parts.contains_rowid(*record.rowid) ? RecordMatch::no
+                                                                                                 : tree.fit(record));
       });
-      if (worst != Fit::no) possible.push_back(&tree);
-      if (worst == Fit::exactly) exact.push_back(&tree);
+      if (worst != RecordMatch::no) possible.push_back(&tree);
+      if (worst == RecordMatch::exactly) exact.push_back(&tree);
     }
-    const auto holds_events = [](const Tree* tree) {
-      return std::count(backends::kTablesOfEvents.begin(), backends::kTablesOfEvents.end(), tree->name) != 0;
+    const auto holds_events = [](const TableOrIndex* tree) {
+      return std::count(backends::kEventTableNames.begin(), backends::kEventTableNames.end(), tree->name) != 0;
     };
     if (std::any_of(exact.begin(), exact.end(), holds_events)) return exact;
-    if (lost_.may_lack_definitions || !knows_all_trees_) possible.push_back(nullptr);  // It stands for unknown trees.
+    if (lost_rows_.may_lack_definitions || !knows_all_trees_)
+      possible.push_back(nullptr);  // It stands for unknown trees.
     return possible;
   }
 
   // Without a hole, a page outside of all trees has only leaked, and its rows were deleted.
-  void adopt_orphans(bool with_rowids) {
-    const auto may_own = [&](const Tree& tree) {
-      return !tree.is_index() && tree.has_rowids == with_rowids && !tree.holes.pages.empty();
+  void recover_orphan_pages(bool with_rowids) {
+    const auto may_own = [&](const TableOrIndex& tree) {
+      return !tree.is_index() && tree.has_rowids == with_rowids && !tree.unreadable_parts.pages.empty();
     };
-    if (!lost_.may_lack_definitions && plan_.left_broken.empty() && std::none_of(trees_.begin(), trees_.end(), may_own))
+    if (!lost_rows_.may_lack_definitions && plan_.unrepairable_tables.empty() &&
+        std::none_of(trees_.begin(), trees_.end(), may_own))
       return;
-    reader_.visit_orphan_pages([&](PageNumber number, const TreePage& page) {
+    reader_.visit_orphan_pages([&](PageNumber number, const BtreePage& page) {
       if (page.has_rowids != with_rowids) return false;
       if (is_of_an_index(number, page)) return true;
-      const std::vector<const Tree*> owners = possible_owners(number, page);
-      const auto is_index = [](const Tree* tree) { return tree != nullptr && tree->is_index(); };
+      const std::vector<const TableOrIndex*> owners = possible_owners(number, page);
+      const auto is_index = [](const TableOrIndex* tree) { return tree != nullptr && tree->is_index(); };
       if (std::all_of(owners.begin(), owners.end(), is_index)) return true;
-      const Tree* owner = owners.size() == 1 && reader_.is_in_use(number) ? owners.front() : nullptr;
-      reader_.read_records(number, page, [&](const Record& one) { place(owner, one); });
+      const TableOrIndex* owner = owners.size() == 1 && reader_.is_in_use(number) ? owners.front() : nullptr;
+      reader_.read_records(number, page, [&](const Record& one) { insert_or_put_aside(owner, one); });
       return true;
     });
   }
 
   void remove_zeroed_events() {
-    for (Tree& table : trees_) {
+    for (TableOrIndex& table : trees_) {
       if (!plan_.own.contains(table.name)) continue;
       for (const std::int64_t id : zeroed_events(draft_.statements(), table.name)) {
         draft_.try_run("DELETE FROM " + table.name + " WHERE rowid = " + std::to_string(id));
-        if (id != INT64_MIN) table.holes.add({id - 1, id});
+        if (id != INT64_MIN) table.unreadable_parts.add({id - 1, id});
       }
     }
   }
 
   // An index that is whole knows just which rows its table had. Holes only tell where rows may have been.
-  void compare_with_index(Tree& index) {
-    Tree* table = find(index.table);
-    const bool compares =
-        table != nullptr && !table->rowid.empty() && index.has_every_row && !lost_.is_exact(table->name);
+  void compare_with_index(TableOrIndex& index) {
+    TableOrIndex* table = find(index.table);
+    const bool compares = table != nullptr && !table->rowid.empty() && index.indexes_every_row &&
+                          !lost_rows_.has_exact_losses(table->name);
     const auto compare = [&](const Record& entry) {
       const Field& id = entry.fields.back();
       if (!compares || id.type != SQLITE_INTEGER || draft_.has_row(*table, id.integer)) return;
-      lost_.add_row(table->name, id.integer, draft_.text_of(entry.fields.front()));
+      lost_rows_.add_row(table->name, id.integer, draft_.text_of(entry.fields.front()));
     };
-    index.holes = reader_.walk(
-        index.root, [](PageNumber, const TreePage& page) { return !page.has_rowids; }, compare);
-    if (compares) lost_.end_rows(table->name, index.holes.ranges.empty());
+    index.unreadable_parts = reader_.walk(
+        index.root, [](PageNumber, const BtreePage& page) { return !page.has_rowids; }, compare);
+    if (compares) lost_rows_.finish_index_comparison(table->name, index.unreadable_parts.ranges.empty());
   }
 
   // A hole may span a long history of purged events. The counters tell how many ids are accounted for.
-  void bound_by_counters(std::int64_t last_id) {
-    Tree* outbox = find(backends::kOutboxName);
-    if (outbox == nullptr || outbox->holes.ranges.empty() || last_id <= 0) return;
+  void limit_losses_by_counters(std::int64_t last_id) {
+    TableOrIndex* outbox = find(backends::kOutboxName);
+    if (outbox == nullptr || outbox->unreadable_parts.ranges.empty() || last_id <= 0) return;
     const std::int64_t most = last_id - draft_.statements().integer(texts::ids_accounted_for);
-    if (most == 0) outbox->holes = {};
-    if (most > 0) lost_.max_lost_by_table[outbox->name] = most;
+    if (most == 0) outbox->unreadable_parts = {};
+    if (most > 0) lost_rows_.max_lost_by_table[outbox->name] = most;
   }
 
   // Without AUTOINCREMENT, the next id follows the highest one that is left.
-  bool may_reuse_ids(const Tree& table) {
-    const auto is_key = [](const Tree::Column& column) { return column.is_rowid; };
-    return !plan_.own.contains(table.name) && !sequences_.contains(table.name) && table.holes.contain(INT64_MAX) &&
+  bool may_reuse_ids(const TableOrIndex& table) {
+    const auto is_key = [](const TableOrIndex::Column& column) { return column.is_rowid; };
+    return !plan_.own.contains(table.name) && !last_id_by_table_.contains(table.name) &&
+           table.unreadable_parts.contains_rowid(INT64_MAX) &&
            std::any_of(table.columns.begin(), table.columns.end(), is_key);
   }
 
   // No id is given twice: receivers and notes may remember those of lost rows.
   void prevent_id_reuse(std::int64_t marked_id) {
     const std::string outbox(backends::kOutboxName);
-    const Tree* sequences = find(kSequences);
-    const bool knows_last = sequences_.contains(outbox) || (sequences != nullptr && sequences->holes.ranges.empty());
-    const std::int64_t committed = knows_last ? sequences_[outbox] : marked_id;
-    if (committed > 0) sequences_[outbox] = committed;
-    if (!lost_.is_exact(outbox)) bound_by_counters(std::max(committed, marked_id));
-    for (const Tree& table : trees_) {
-      if (table.is_index() || table.holes.ranges.empty() || lost_.is_exact(table.name)) continue;
-      if (table.name == kVersions || table.name.starts_with("sqlite_")) continue;
-      const auto last = sequences_.find(table.name);
-      lost_.add_holes(table, last == sequences_.end() ? std::nullopt : std::optional(last->second));
+    const TableOrIndex* sequences = find(kSequenceTable);
+    const bool knows_last =
+        last_id_by_table_.contains(outbox) || (sequences != nullptr && sequences->unreadable_parts.ranges.empty());
+    const std::int64_t committed = knows_last ? last_id_by_table_[outbox] : marked_id;
+    if (committed > 0) last_id_by_table_[outbox] = committed;
+    if (!lost_rows_.has_exact_losses(outbox)) limit_losses_by_counters(std::max(committed, marked_id));
+    for (const TableOrIndex& table : trees_) {
+      if (table.is_index() || table.unreadable_parts.ranges.empty() || lost_rows_.has_exact_losses(table.name))
+        continue;
+      if (table.name == kSchemaVersionTable || table.name.starts_with("sqlite_")) continue;
+      const auto last = last_id_by_table_.find(table.name);
+      lost_rows_.add_unreadable_ranges(table,
+                                       last == last_id_by_table_.end() ? std::nullopt : std::optional(last->second));
     }
-    for (const Tree& table : trees_)
+    for (const TableOrIndex& table : trees_)
       if (may_reuse_ids(table))
-        lost_.remarks.push_back("SQLite may give the lost ids of " + printable_line(table.name) + " again");
-    if (marked_id > committed) lost_.add_range(outbox, committed + 1, marked_id);
-    sequences_[outbox] = std::max({committed, marked_id, lost_.last_id(outbox)});
-    for (const auto& [table, last] : sequences_)
+        lost_rows_.remarks.push_back("SQLite may give the lost ids of " + printable_line(table.name) + " again");
+    if (marked_id > committed) lost_rows_.add_range(outbox, committed + 1, marked_id);
+    last_id_by_table_[outbox] = std::max({committed, marked_id, lost_rows_.last_id(outbox)});
+    for (const auto& [table, last] : last_id_by_table_)
       if (last > 0 && sequences != nullptr)
         for (const std::string_view text : {texts::add_sequence, texts::raise_sequence})
           draft_.statements().get(text).add(table, last).run();
@@ -272,7 +286,7 @@ class Rebuild {
   void record_remaining_definitions() {
     draft_.try_run("PRAGMA writable_schema = ON");
     for (const bool triggers : {false, true})
-      for (const Definition& one : plan_.definitions.all)
+      for (const SchemaEntry& one : plan_.definitions.all)
         if (one.root == 0 && (one.type == "trigger") == triggers &&
             draft_.statements().get(texts::add_definition).add(one.type, one.name, one.table, one.sql).run() == 0)
           record_lost_definition(one);
@@ -280,20 +294,20 @@ class Rebuild {
   }
 
   const RawFile& file_;
-  TreeReader& reader_;
+  BtreeReader& reader_;
   const SalvagePlan& plan_;
-  Draft& draft_;
-  LostRows& lost_;
+  DraftDatabase& draft_;
+  LostRows& lost_rows_;
   bool knows_all_trees_{true};  ///< No tree has lost pages but those of `trees_`, unless definitions are missing.
-  std::vector<Tree> trees_;
-  std::map<std::string, std::int64_t> sequences_;
+  std::vector<TableOrIndex> trees_;
+  std::map<std::string, std::int64_t> last_id_by_table_;
 };
 
 }  // namespace
 
-void rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, std::int64_t marked_id,
-             LostRows& lost) {
-  Rebuild(damaged, reader, plan, draft, lost).run(marked_id);
+void rebuild(const RawFile& damaged, BtreeReader& reader, const SalvagePlan& plan, DraftDatabase& draft,
+             std::int64_t marked_id, LostRows& lost) {
+  TableRebuilder(damaged, reader, plan, draft, lost).run(marked_id);
 }
 
 }  // namespace waybill::sqlite::salvage

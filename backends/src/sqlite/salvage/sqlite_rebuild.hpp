@@ -10,7 +10,7 @@ namespace waybill::sqlite::salvage {
 
 /// Call it in a transaction on a draft that has only the tables which the plan copies. `reader` has read the
 /// definitions. `marked_id` is the last event id that the file's mark knows, or 0.
-void rebuild(const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan, Draft& draft, std::int64_t marked_id,
-             LostRows& lost);
+void rebuild(const RawFile& damaged, BtreeReader& reader, const SalvagePlan& plan, DraftDatabase& draft,
+             std::int64_t marked_id, LostRows& lost);
 
 }  // namespace waybill::sqlite::salvage

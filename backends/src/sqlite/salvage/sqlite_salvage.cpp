@@ -29,14 +29,14 @@
 namespace waybill::sqlite::salvage {
 namespace {
 
-constexpr int kBlock = 4096;                 // The kernel reads a file, or fails to, in such blocks.
-constexpr std::int64_t kSmallestEvent = 50;  // The bytes of an event's row, at least.
+constexpr int kDiskBlockBytes = 4096;           // The kernel reads a file, or fails to, in such blocks.
+constexpr std::int64_t kMinEventRowBytes = 50;  // The bytes of an event's row, at least.
 
 /// A new file with the store's owner and mode.
 class SiblingFile {
  public:
   SiblingFile(const std::string& store, std::string path)
-      : path_(std::move(path)), file_(open_beside(store, path_.c_str() + store.size())) {
+      : path_(std::move(path)), file_(open_sidecar_file(store, path_.c_str() + store.size())) {
     if (!file_.is_open()) backends::throw_file_error("create", path_);
   }
 
@@ -55,15 +55,15 @@ class SiblingFile {
 std::vector<std::int64_t> copy_file(sqlite3_file* from, SiblingFile to) {
   std::vector<std::int64_t> unreadable;
   const std::int64_t size = size_of(from);
-  for (std::int64_t at = 0; at < size; at += kBlock) {
-    std::string block(static_cast<std::size_t>(std::min<std::int64_t>(kBlock, size - at)), '\0');
+  for (std::int64_t at = 0; at < size; at += kDiskBlockBytes) {
+    std::string block(static_cast<std::size_t>(std::min<std::int64_t>(kDiskBlockBytes, size - at)), '\0');
     if (from->pMethods->xRead(from, block.data(), static_cast<int>(block.size()), at) != SQLITE_OK) {
       block.assign(block.size(), '\0');
       unreadable.push_back(at);
     }
     to.write(block);
   }
-  if (std::ssize(unreadable) * kBlock > size / 2 + kBlock)
+  if (std::ssize(unreadable) * kDiskBlockBytes > size / 2 + kDiskBlockBytes)
     throw StorageError(ErrorCode::unavailable, "the disk can't read most of the file; check it and the kernel's log");
   to.sync();
   return unreadable;
@@ -75,17 +75,18 @@ std::vector<std::int64_t> copy_file(sqlite3_file* from, SiblingFile to) {
 class InPlaceReplacement {
  public:
   InPlaceReplacement(std::string path, Duration busy_timeout)
-      : path_(std::move(path)), busy_(busy_timeout), store_(open_bare(path_)) {
-    busy_.install(store_.get());
-    sqlite3_wal_autocheckpoint(store_.get(), 0);
-    sqlite3_db_config(store_.get(), SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, nullptr);  // So that a cut file can be read.
+      : path_(std::move(path)), busy_handler_(busy_timeout), damaged_db_(open_bare(path_)) {
+    busy_handler_.install(damaged_db_.get());
+    sqlite3_wal_autocheckpoint(damaged_db_.get(), 0);
+    sqlite3_db_config(damaged_db_.get(), SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1,
+                      nullptr);  // So that a cut file can be read.
     // The first read opens the WAL, and rolls back what a power cut has left in a journal.
-    const int code = sqlite3_exec(store_.get(), "SELECT count(*) FROM sqlite_schema; PRAGMA synchronous = FULL",
+    const int code = sqlite3_exec(damaged_db_.get(), "SELECT count(*) FROM sqlite_schema; PRAGMA synchronous = FULL",
                                   nullptr, nullptr, nullptr);
     if (code != SQLITE_OK && code != SQLITE_CORRUPT && code != SQLITE_NOTADB && code != SQLITE_ERROR)
-      throw_last_error(store_.get(), "open");
-    file_ = open_file_of(store_.get(), SQLITE_FCNTL_FILE_POINTER);
-    if (is_on_disk(path_ + "-wal")) wal_ = open_file_of(store_.get(), SQLITE_FCNTL_JOURNAL_POINTER);
+      throw_last_error(damaged_db_.get(), "open");
+    file_ = open_file_of(damaged_db_.get(), SQLITE_FCNTL_FILE_POINTER);
+    if (is_on_disk(path_ + "-wal")) wal_ = open_file_of(damaged_db_.get(), SQLITE_FCNTL_JOURNAL_POINTER);
   }
 
   [[nodiscard]] std::uint32_t page_size() const { return page_size_of(file_, path_ + "-wal"); }
@@ -104,9 +105,9 @@ class InPlaceReplacement {
   void copy_damaged_file_to(const std::string& kept) {
     if (wal_ != nullptr && size_of(wal_) != 0) copy_file(wal_, {path_, kept + "-wal"});
     // SQLite reads each page before it replaces it, and a disk makes a bad block good when all of it is written.
-    const std::string zeros(kBlock, '\0');
+    const std::string zeros(kDiskBlockBytes, '\0');
     for (const std::int64_t at : copy_file(file_, {path_, kept}))
-      file_->pMethods->xWrite(file_, zeros.data(), kBlock, at);
+      file_->pMethods->xWrite(file_, zeros.data(), kDiskBlockBytes, at);
   }
 
   void commit() {
@@ -116,24 +117,24 @@ class InPlaceReplacement {
     if (!ignores_header_) return;
     // Connections learn of new tables by a change of the schema's version. The backup raises it, but now from 0, and 1
     // is just what a copy of a database has.
-    sqlite3_db_config(store_.get(), SQLITE_DBCONFIG_RESET_DATABASE, 0, nullptr);
+    sqlite3_db_config(damaged_db_.get(), SQLITE_DBCONFIG_RESET_DATABASE, 0, nullptr);
     std::uint32_t version = 0;
     sqlite3_randomness(sizeof version, &version);
     const std::string pragma = "PRAGMA schema_version = " + std::to_string(version / 4 + 2);
-    sqlite3_exec(store_.get(), pragma.c_str(), nullptr, nullptr, nullptr);
+    sqlite3_exec(damaged_db_.get(), pragma.c_str(), nullptr, nullptr, nullptr);
   }
 
  private:
   int try_lock(sqlite3* draft) {
     backup_.reset();
-    sqlite3_db_config(store_.get(), SQLITE_DBCONFIG_RESET_DATABASE, ignores_header_ ? 1 : 0, nullptr);
-    backup_.reset(sqlite3_backup_init(store_.get(), "main", draft, "main"));
-    return backup_ == nullptr ? sqlite3_errcode(store_.get()) : sqlite3_backup_step(backup_.get(), 0);
+    sqlite3_db_config(damaged_db_.get(), SQLITE_DBCONFIG_RESET_DATABASE, ignores_header_ ? 1 : 0, nullptr);
+    backup_.reset(sqlite3_backup_init(damaged_db_.get(), "main", draft, "main"));
+    return backup_ == nullptr ? sqlite3_errcode(damaged_db_.get()) : sqlite3_backup_step(backup_.get(), 0);
   }
 
   std::string path_;
-  BusyHandler busy_;
-  BareHandle store_;
+  BusyHandler busy_handler_;
+  BareHandle damaged_db_;
   sqlite3_file* file_{nullptr};
   sqlite3_file* wal_{nullptr};
   bool ignores_header_{false};
@@ -155,36 +156,36 @@ void start_draft(sqlite3* draft, std::uint32_t page_size, const FileHeader& head
                      "PRAGMA user_version = 0");
 }
 
-LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, TreeReader& reader, const SalvagePlan& plan,
+LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, BtreeReader& reader, const SalvagePlan& plan,
                              const SqliteOptions& options) {
   const FileHeader& header = damaged.header();
-  define_copies(handle, plan.definitions, plan.copied);
-  define_copies(handle, plan.definitions, plan.left_broken);
-  copy_trees(damaged, handle, plan.definitions, plan.copied);
-  Draft draft(handle, header.encoding);
+  create_empty_trees_for_copy(handle, plan.definitions, plan.tables_to_copy);
+  create_empty_trees_for_copy(handle, plan.definitions, plan.unrepairable_tables);
+  copy_trees(damaged, handle, plan.definitions, plan.tables_to_copy);
+  DraftDatabase draft(handle, header.encoding);
   LostRows lost(draft.statements(), options.clock->now(), plan.own);
   execute(handle, "BEGIN; PRAGMA user_version = " + std::to_string(header.user_version) +
                       "; PRAGMA application_id = " + std::to_string(header.application_id));
-  rebuild(damaged, reader, plan, draft, marked_id(real_path_of(options.path)), lost);
+  rebuild(damaged, reader, plan, draft, read_high_water_mark(real_path_of(options.path)), lost);
   std::set<std::string> event_tables{backends::kOutboxName, backends::kJobsName};
   if (options.table) event_tables.insert(options.table->table);
   const std::int64_t bytes = std::int64_t{header.pages == 0 ? UINT32_MAX : header.pages} * damaged.page_size();
-  LostRows::Summary summary = lost.summary(event_tables, bytes / kSmallestEvent);
+  LostRows::Summary summary = lost.summary(event_tables, bytes / kMinEventRowBytes);
   if (!header.is_intact) summary.words += "; the header is lost, so user_version and application_id are 0";
   execute(handle, "COMMIT");
-  summary.words += mend_dependents(handle, summary.lacking_rows, lost.may_lack_definitions);
+  summary.words += repair_dependent_objects(handle, summary.tables_lacking_rows, lost.may_lack_definitions);
   // These come last, because SQLite may move pages when it creates a table, and it can't move a broken one.
-  copy_trees(damaged, handle, plan.definitions, plan.left_broken);
+  copy_trees(damaged, handle, plan.definitions, plan.unrepairable_tables);
   return summary;
 }
 
 // Writes the report into the draft, so that a power cut can't separate the new content from its report.
-void record(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
+void write_salvage_report(sqlite3* draft, const LostRows::Summary& summary, Timestamp now) {
   Statements statements(driver_of(draft));
   notes::kSalvaged.write(statements, format_time(now) + ": " + summary.words);
   backends::add_to_counter(statements, backends::kSalvageLostCounter, summary.events);
   statements.named("set_counter").add(backends::kLastSalvageCounter, now).run();
-  if (summary.events > 0) note_gap_in_replay(statements, now);
+  if (summary.events > 0) record_gap_for_replay(statements, now);
 }
 
 /// Runs `init` on the draft, for what Waybill's own definitions and notes have lost.
@@ -196,7 +197,7 @@ void complete_draft(SqliteOptions options, const std::string& draft) {
   create_tables(options);
   // A draft that counts as damaged would be salvaged again and again, until the copies fill the disk.
   Connection connection(options);
-  if (const auto damage = find_damage(connection.handle(), Check::whole); damage && damage->can_be_mended)
+  if (const auto damage = find_damage(connection.handle(), Check::whole); damage && damage->is_repairable)
     throw StorageError(ErrorCode::corrupt, "what was rebuilt is damaged too: " + damage->words);
 }
 
@@ -205,7 +206,7 @@ void remove_files(const std::string& name) {
 }
 
 /// The kept copy, the draft, and the WAL or journal through which the draft goes. Each is as large as the store.
-std::int64_t room_needed(const std::string& path) {
+std::int64_t disk_bytes_needed(const std::string& path) {
   constexpr std::int64_t kEmptyStore = 256 << 10;
   const std::int64_t size = length_of(path) + length_of(path + "-wal");
   return size + (std::max(size, kEmptyStore) * 9 / 4);
@@ -213,72 +214,73 @@ std::int64_t room_needed(const std::string& path) {
 
 /// Plans the salvage from a new inspection, because the first one ran without the lock. Of the first one's results,
 /// only the damage in Waybill's own tables is kept, since a check of the pages can't see wrong rows.
-SalvagePlan plan_under_lock(const RawFile& file, TreeReader& reader, const Damage& damage, const TableNames& own) {
-  Inspection found = inspect(file, reader, nullptr);
+SalvagePlan plan_under_lock(const RawFile& file, BtreeReader& reader, const Damage& damage, const TableNames& own) {
+  PageCheckResult found = inspect(file, reader, nullptr);
   for (const std::string& table : damage.broken)
     if (own.contains(table)) found.broken.insert(table);
   found.is_file_broken = found.is_file_broken || found.definitions.all.empty();
   return plan_salvage(found, own);
 }
 
-Salvaged salvage_in_room(const SqliteOptions& options, const std::string& kept, const Damage& damage,
-                         const TableNames& own, bool& may_be_replaced) {
+SalvageResult build_draft_and_replace(const SqliteOptions& options, const std::string& kept, const Damage& damage,
+                                      const TableNames& own, bool& may_be_replaced) {
   const std::string path = real_path_of(options.path);
-  SiblingFile(path, draft_of(kept)).sync();
-  const BareHandle draft = open_bare(draft_of(kept));
+  SiblingFile(path, draft_path_for(kept)).sync();
+  const BareHandle draft = open_bare(draft_path_for(kept));
   InPlaceReplacement replacement(path, options.busy_timeout);
   std::uint32_t page_size = replacement.page_size();
   if (page_size == 0) page_size = options.profile == SqliteProfile::device ? 512 : 4096;
   start_draft(draft.get(), page_size, replacement.read(page_size).header());
   replacement.lock(draft.get());
   const RawFile damaged = replacement.read(page_size);
-  TreeReader reader(damaged);
+  BtreeReader reader(damaged);
   const SalvagePlan plan = plan_under_lock(damaged, reader, damage, own);
-  if (!plan.mends_anything) return {{}, plan.left_broken};
+  if (!plan.repairs_anything) return {{}, plan.unrepairable_tables};
   LostRows::Summary summary = fill_draft(draft.get(), damaged, reader, plan, options);
   summary.words += "; the damaged file is kept as '" + std::filesystem::path(kept).filename().string() + "'";
-  complete_draft(options, draft_of(kept));
-  record(draft.get(), summary, options.clock->now());
+  complete_draft(options, draft_path_for(kept));
+  write_salvage_report(draft.get(), summary, options.clock->now());
   replacement.copy_damaged_file_to(kept);
   may_be_replaced = true;
   replacement.commit();
-  return {summary.words, plan.left_broken};
+  return {summary.words, plan.unrepairable_tables};
 }
 
 }  // namespace
 
 void finish_salvage(const std::string& real_path, const std::string& kept) {
-  if (is_on_disk(kept)) record_kept_copy(real_path, kept);
-  remove_files(draft_of(kept));
+  if (is_on_disk(kept)) record_damaged_file_copy(real_path, kept);
+  remove_files(draft_path_for(kept));
 }
 
-Salvaged salvage_file(const SqliteOptions& options, const std::string& kept, const Damage& damage,
-                      const TableNames& own) {
+SalvageResult salvage_file(const SqliteOptions& options, const std::string& kept, const Damage& damage,
+                           const TableNames& own) {
   const std::string refusal = "'" + options.path + "' is damaged and stays as it is, because ";
-  if (!damage.can_be_mended)
-    throw NotSalvaged(ErrorCode::corrupt, refusal + left_broken_words(damage.left_broken) + " (" + damage.words + ")");
+  if (!damage.is_repairable)
+    throw SalvageFailedError(ErrorCode::corrupt, refusal + describe_unrepairable_tables(damage.unrepairable_tables) +
+                                                     " (" + damage.words + ")");
   const std::string path = real_path_of(options.path);
   remove_files(kept);  // An interrupted salvage may have left half a copy and a draft.
-  remove_files(draft_of(kept));
-  const std::int64_t needed = room_needed(path);
+  remove_files(draft_path_for(kept));
+  const std::int64_t needed = disk_bytes_needed(path);
   bool may_be_replaced = false;
   try {
-    free_kept_copies(path, needed - free_bytes_including_reserve(path));
+    delete_copies_to_free_bytes(path, needed - free_bytes_including_reserve(path));
     // Trying would fill the disk for other programs, too.
     if (free_bytes_including_reserve(path) < needed) throw StorageError(ErrorCode::full, "no room");
     release_reserve(path, needed);
-    Salvaged salvaged = salvage_in_room(options, kept, damage, own, may_be_replaced);
+    SalvageResult salvaged = build_draft_and_replace(options, kept, damage, own, may_be_replaced);
     finish_salvage(path, kept);
     return salvaged;
   } catch (const StorageError& error) {
     const bool is_full = error.code() == ErrorCode::full;
     if (!is_full && may_be_replaced) throw;  // The draft stays, so that the next opening finds out.
     remove_files(kept);
-    remove_files(draft_of(kept));
+    remove_files(draft_path_for(kept));
     const std::string why = is_full ? "that needs " + std::to_string((needed >> 10) + 1) + " KiB on its disk, and " +
                                           std::to_string(free_bytes_including_reserve(path) >> 10) + " KiB are free"
                                     : error.what();
-    throw NotSalvaged(error.code(), refusal + "it can't be salvaged: " + why);
+    throw SalvageFailedError(error.code(), refusal + "it can't be salvaged: " + why);
   }
 }
 

@@ -12,24 +12,24 @@
 namespace waybill::sqlite::salvage {
 
 /// Returns the file in which a salvage builds the store. While it exists, `kept` may be incomplete.
-[[nodiscard]] inline std::string draft_of(const std::string& kept) { return kept + "-draft"; }
+[[nodiscard]] inline std::string draft_path_for(const std::string& kept) { return kept + "-draft"; }
 /// Does the last step of a salvage, also of an interrupted one: it records the copy, and removes the draft.
 void finish_salvage(const std::string& real_path, const std::string& kept);
 
-struct Salvaged {
-  std::string losses;      ///< In words. Empty if there was nothing to mend after all, and the file is as it was.
-  TableNames left_broken;  ///< As in SalvagePlan.
+struct SalvageResult {
+  std::string losses;  ///< In words. Empty if there was nothing to mend after all, and the file is as it was.
+  TableNames unrepairable_tables;  ///< As in SalvagePlan.
 };
 
 /// Thrown when a salvage has failed and the file is certain to be unchanged.
-struct NotSalvaged : StorageError {
+struct SalvageFailedError : StorageError {
   using StorageError::StorageError;
 };
 
 /// Copies the damaged file to `kept`, and replaces its content with all that can be read of it, in one transaction.
 /// Programs that have the file open go on with the new content. `own` is a result of own_or_standard_tables(). Throws
-/// NotSalvaged, or another StorageError, after which the file has either its old content or the new.
-[[nodiscard]] Salvaged salvage_file(const SqliteOptions& options, const std::string& kept, const Damage& damage,
-                                    const TableNames& own);
+/// SalvageFailedError, or another StorageError, after which the file has either its old content or the new.
+[[nodiscard]] SalvageResult salvage_file(const SqliteOptions& options, const std::string& kept, const Damage& damage,
+                                         const TableNames& own);
 
 }  // namespace waybill::sqlite::salvage

@@ -11,8 +11,8 @@ namespace waybill::sqlite::salvage {
 // not be in a transaction or in WAL mode. Both throw StorageError.
 
 /// Gives the draft the definitions of these tables and their indexes, each with an empty tree that is not to be used.
-void define_copies(sqlite3* draft, const Definitions& definitions, const TableNames& tables);
+void create_empty_trees_for_copy(sqlite3* draft, const SchemaEntries& definitions, const TableNames& tables);
 /// Fills those trees. What is broken in the damaged file is broken in the draft too.
-void copy_trees(const RawFile& damaged, sqlite3* draft, const Definitions& definitions, const TableNames& tables);
+void copy_trees(const RawFile& damaged, sqlite3* draft, const SchemaEntries& definitions, const TableNames& tables);
 
 }  // namespace waybill::sqlite::salvage

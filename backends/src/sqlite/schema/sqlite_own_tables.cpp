@@ -21,7 +21,7 @@ void add_tables_of(std::string_view script, TableNames& tables) {
 }
 
 /// Returns the rest of each note's name that begins with `prefix`, which ends with a blank.
-std::vector<std::string> noted_under(Statements& statements, std::string_view prefix) {
+std::vector<std::string> note_names_with_prefix(Statements& statements, std::string_view prefix) {
   std::string end(prefix);
   end.back() = '!';
   std::vector<std::string> names = backends::texts_of(statements.named("note_names").add(prefix, end));
@@ -49,15 +49,15 @@ TableNames own_tables(const backends::Driver& driver) {
   if (backends::schema_version(statements) == 0) return {};
   TableNames tables = standard_tables();
   if (!has_table(statements, "waybill_note")) return tables;
-  for (const std::string& table : noted_under(statements, notes::kApplicationsTable)) tables.erase(table);
+  for (const std::string& table : note_names_with_prefix(statements, notes::kApplicationsTable)) tables.erase(table);
   for (const std::string table : {backends::kJobsName, "biz_message_event_archive"})
-    if (is_applications(statements, shape_rules(), table)) tables.erase(table);
+    if (is_application_owned(statements, shape_rules(), table)) tables.erase(table);
   for (const std::string_view prefix : {notes::kServedTable, notes::kCopiedFields})
-    for (std::string& table : noted_under(statements, prefix)) tables.insert(std::move(table));
+    for (std::string& table : note_names_with_prefix(statements, prefix)) tables.insert(std::move(table));
   return tables;
 }
 
-TableNames applications_tables(Statements& statements) {
+TableNames find_application_made_tables(Statements& statements) {
   TableNames migrated;
   for (const auto& step : sql::sqlite::kSchema) add_tables_of(step.text, migrated);
   TableNames found;
@@ -73,7 +73,7 @@ TableNames applications_tables(Statements& statements) {
   return found;
 }
 
-void record_applications_tables(Statements& statements, const TableNames& tables) {
+void record_application_made_tables(Statements& statements, const TableNames& tables) {
   for (const std::string& table : tables) (notes::kApplicationsTable + table).add(statements, "yes");
 }
 

@@ -19,8 +19,9 @@ using TableNames = std::set<std::string, std::less<>>;
 
 /// Returns the standard tables that are there before the first migration, and so are the application's. Throws
 /// StorageError `schema` for one that Waybill would write to.
-[[nodiscard]] TableNames applications_tables(Statements& statements);
-/// Records the result of applications_tables(). Call it after the migrations have created the table waybill_note.
-void record_applications_tables(Statements& statements, const TableNames& tables);
+[[nodiscard]] TableNames find_application_made_tables(Statements& statements);
+/// Records the result of find_application_made_tables(). Call it after the migrations have created the table
+/// waybill_note.
+void record_application_made_tables(Statements& statements, const TableNames& tables);
 
 }  // namespace waybill::sqlite

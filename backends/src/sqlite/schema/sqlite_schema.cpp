@@ -24,7 +24,7 @@ namespace texts = sql::sqlite;
 using backends::MissingPart;
 
 /// Returns the table of each table and index, by name. A table that is renamed takes its indexes along.
-std::map<std::string, std::string> tables_of_parts(Statements& statements) {
+std::map<std::string, std::string> table_by_object_name(Statements& statements) {
   std::map<std::string, std::string> tables;
   for (const Query parts(statements.get(texts::schema_parts)); parts->next();)
     tables.emplace(parts->text(2), parts->text(1));
@@ -32,11 +32,11 @@ std::map<std::string, std::string> tables_of_parts(Statements& statements) {
 }
 
 /// Runs the script on an empty database in memory, and returns those of the resulting objects that the file lacks.
-std::vector<MissingPart> missing_of(Statements& statements, const std::string& script) {
+std::vector<MissingPart> missing_parts_of_script(Statements& statements, const std::string& script) {
   const SQLite::Database memory(":memory:", SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE);
   Statements fresh(driver_of(memory.getHandle()));
   fresh.driver().execute(script, "read the schema");
-  const std::map<std::string, std::string> there = tables_of_parts(statements);
+  const std::map<std::string, std::string> there = table_by_object_name(statements);
   std::vector<MissingPart> missing;
   for (const Query parts(fresh.get(texts::schema_parts)); parts->next();) {
     const std::string table(parts->text(1));
@@ -48,11 +48,11 @@ std::vector<MissingPart> missing_of(Statements& statements, const std::string& s
   return own_parts(statements, shape_rules(), std::move(missing));
 }
 
-/// Like missing_of(), but throws if another table's index has the name of a missing one. Waybill's queries name their
-/// indexes, so no other name can be used instead.
-std::vector<MissingPart> missing_with_free_names(Statements& statements, const std::string& script) {
-  std::vector<MissingPart> missing = missing_of(statements, script);
-  const std::map<std::string, std::string> there = tables_of_parts(statements);
+/// Like missing_parts_of_script(), but throws if another table's index has the name of a missing one. Waybill's queries
+/// name their indexes, so no other name can be used instead.
+std::vector<MissingPart> missing_parts_or_name_clash(Statements& statements, const std::string& script) {
+  std::vector<MissingPart> missing = missing_parts_of_script(statements, script);
+  const std::map<std::string, std::string> there = table_by_object_name(statements);
   for (const MissingPart& part : missing)
     if (const auto other = there.find(part.index); other != there.end())
       throw StorageError(ErrorCode::schema, part.name() + " can't be created, because table " + other->second +
@@ -64,8 +64,8 @@ std::vector<MissingPart> missing_with_free_names(Statements& statements, const s
 void run_migrations(Statements& statements, std::size_t found) {
   // A dump of the schema alone has the tables, but no record of them. What it lacks is created as missing.
   const bool are_made = found == 0 && has_table(statements, backends::kOutboxName);
-  const bool has_their_jobs = is_applications(statements, shape_rules(), backends::kJobsName);
-  const TableNames theirs = found == 0 && !are_made ? applications_tables(statements) : TableNames{};
+  const bool has_their_jobs = is_application_owned(statements, shape_rules(), backends::kJobsName);
+  const TableNames theirs = found == 0 && !are_made ? find_application_made_tables(statements) : TableNames{};
   statements.driver().execute(std::string(texts::create_version_table), "migrate");
   for (std::size_t done = found; done < texts::kSchema.size(); ++done) {
     const auto& step = texts::kSchema[done];
@@ -74,7 +74,7 @@ void run_migrations(Statements& statements, std::size_t found) {
       statements.driver().execute(with_inbox_default(step.text), "migrate " + std::string(step.name));
     statements.get(texts::record_migration).add(done + 1, step.name).add_now().run();
   }
-  record_applications_tables(statements, theirs);
+  record_application_made_tables(statements, theirs);
 }
 
 void migrate(backends::InitRun& run, const SqliteOptions& options) {
@@ -93,7 +93,7 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
     run.change("change", "column consume_time of biz_event_inbox to have the current time as its default",
                [&] { add_inbox_default(statements); });
   run.bring_up_to_date(found, {.rules = shape_rules(),
-                               .missing = [&] { return missing_with_free_names(statements, script); },
+                               .missing = [&] { return missing_parts_or_name_clash(statements, script); },
                                .migrate = [&](std::size_t from) { run_migrations(statements, from); },
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
 }
@@ -101,7 +101,7 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
 void run_init(backends::InitRun& run, const SqliteOptions& options,
               const std::function<void(const std::function<void()>&)>& at_once) {
   at_once([&] { migrate(run, options); });
-  const auto missing = [&](const std::string& script) { return missing_with_free_names(run.statements(), script); };
+  const auto missing = [&](const std::string& script) { return missing_parts_or_name_clash(run.statements(), script); };
   run.add_delivery_tables(options.table, missing, at_once);
 }
 
@@ -133,13 +133,13 @@ void create_tables(SqliteOptions options) {
 }
 
 std::vector<MissingPart> missing_own_parts(Statements& statements) {
-  return missing_of(statements, sqlite_schema_sql({}));
+  return missing_parts_of_script(statements, sqlite_schema_sql({}));
 }
 
 std::vector<MissingPart> missing_parts(backends::Table& table) {
   std::string script = current_schema() + table.schema();
   if (has_table(table.rows(), "waybill_subscription")) script += texts::create_subscription_tables;
-  return table.needed(missing_of(table.rows(), script));
+  return table.needed(missing_parts_of_script(table.rows(), script));
 }
 
 bool has_index(Statements& statements, std::string_view name) {

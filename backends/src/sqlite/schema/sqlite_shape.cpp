@@ -12,20 +12,20 @@ using backends::ColumnShape;
 using backends::TableShape;
 
 constexpr const char* kInboxName = "biz_event_inbox";
-constexpr std::string_view kBareInboxTime = "consume_time INTEGER NOT NULL,";
+constexpr std::string_view kInboxTimeWithoutDefault = "consume_time INTEGER NOT NULL,";
 
 /// Returns the table's CREATE statement, followed by those of its indexes and triggers.
-std::vector<std::string> parts_of(Statements& statements, const std::string& table) {
+std::vector<std::string> create_statements_of(Statements& statements, const std::string& table) {
   std::vector<std::string> parts;
   for (const Query row(statements.get(sql::sqlite::schema_parts)); row->next();)
     if (row->text(1) == table) parts.emplace(row->text(2) == table ? parts.begin() : parts.end(), row->text(3));
   return parts;
 }
 
-TableShape read_file_table(Statements& statements, const std::string& table) {
+TableShape read_table_shape(Statements& statements, const std::string& table) {
   std::string script;
-  for (const std::string& part : parts_of(statements, table)) script += part + "\n;";
-  TableShape shape = backends::shape_in(script, table);
+  for (const std::string& part : create_statements_of(statements, table)) script += part + "\n;";
+  TableShape shape = backends::parse_table_shape(script, table);
   if (const ColumnShape* id = shape.column("id"); id != nullptr && id->auto_increment)
     shape.last_id = first_integer(statements.get(sql::sqlite::last_event_id).add(table)).value_or(0);
   return shape;
@@ -33,7 +33,7 @@ TableShape read_file_table(Statements& statements, const std::string& table) {
 
 // Only a type's affinity matters, with two exceptions that must be spelt INTEGER: the rowid, and create_time, by which
 // waybill tells its own jobs table from a user's.
-std::string file_type_for(const ColumnShape& real, const ColumnShape& wanted) {
+std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted) {
   const auto has = [&](std::string_view part) { return real.type.find(part) != std::string::npos; };
   if (wanted.name == "id" || wanted.name == "create_time") return "integer";
   if (wanted.type.find("int") != std::string::npos || wanted.type.starts_with("bool"))
@@ -41,12 +41,12 @@ std::string file_type_for(const ColumnShape& real, const ColumnShape& wanted) {
   return !has("int") && (has("char") || has("text") || has("clob")) ? real.type : "text";
 }
 
-std::string file_collation_for(const ColumnShape& real, const ColumnShape& /*wanted*/) {
+std::string repaired_collation_for(const ColumnShape& real, const ColumnShape& /*wanted*/) {
   return real.collation == "binary" ? real.collation : "";
 }
 
 // A CHECK that a tool has dropped is not restored: it would refuse values that writers have sent since.
-std::string file_definition(const ColumnShape& column) {
+std::string column_definition_sql(const ColumnShape& column) {
   return column.name + " " + column.type + (column.not_null ? " NOT NULL" : "") +
          (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) + column.rest;
 }
@@ -57,12 +57,12 @@ void rebuild_table(Statements& statements, const std::string& table, const std::
   std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
                        "PRAGMA legacy_alter_table = OFF; " + create + "; INSERT INTO " + table + " (" + columns +
                        ") SELECT " + values + " FROM waybill_former; DROP TABLE waybill_former";
-  const std::vector<std::string> parts = parts_of(statements, table);
+  const std::vector<std::string> parts = create_statements_of(statements, table);
   for (const std::string& part : std::span(parts).subspan(1)) script += "\n;" + part;
   statements.driver().execute(script, "repair " + table);
 }
 
-void mend_columns(Statements& statements, const backends::TableDrift& drift) {
+void repair_columns(Statements& statements, const backends::TableDrift& drift) {
   const TableShape& table = drift.real;
   std::string definitions;
   std::string columns;
@@ -71,28 +71,29 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
   const bool is_archive = table.name.ends_with("_archive");
   bool has_key = false;
   for (const ColumnShape& real : table.columns) {
-    const auto is_it = [&](const backends::ColumnDrift& one) { return one.mended.name == real.name; };
+    const auto is_it = [&](const backends::ColumnDrift& one) { return one.repaired.name == real.name; };
     const auto found = std::find_if(drift.columns.begin(), drift.columns.end(), is_it);
-    const ColumnShape* mended = found != drift.columns.end() ? &found->mended : nullptr;
+    const ColumnShape* repaired = found != drift.columns.end() ? &found->repaired : nullptr;
     const bool is_key = real.name == "id" && (table.primary_key.empty() || table.primary_key == std::vector{real.name});
     has_key = has_key || is_key;
     if (is_key)
       add(definitions, std::string("id INTEGER PRIMARY KEY") + (is_archive ? "" : " AUTOINCREMENT") + real.rest);
     else
-      add(definitions, mended != nullptr ? file_definition(*mended) : real.text);
+      add(definitions, repaired != nullptr ? column_definition_sql(*repaired) : real.text);
     if (const std::string rest = backends::to_lower_ascii(real.rest);
         rest.starts_with(" generated") || rest.starts_with(" as"))
       continue;  // SQLite computes a generated column itself.
     const std::string name = "\"" + real.name + "\"";
     add(columns, name);
-    add(values,
-        mended != nullptr && found->nulls.count != 0 ? "coalesce(" + name + ", " + mended->default_value + ")" : name);
+    add(values, repaired != nullptr && found->nulls.count != 0
+                    ? "coalesce(" + name + ", " + repaired->default_value + ")"
+                    : name);
   }
   if (!has_key)
     throw StorageError(ErrorCode::schema, table.name + " can't be repaired while id is not its primary key; nothing " +
                                               "was changed. `waybill init --print-sql` shows how it should be");
   for (const backends::ColumnDrift& column : drift.columns)
-    if (!column.real) add(definitions, file_definition(column.mended));
+    if (!column.real) add(definitions, column_definition_sql(column.repaired));
   for (const std::string& constraint : table.constraints) add(definitions, constraint);
   rebuild_table(statements, table.name, "CREATE TABLE " + table.name + " (\n    " + definitions + "\n)", columns,
                 values);
@@ -102,20 +103,21 @@ void mend_columns(Statements& statements, const backends::TableDrift& drift) {
 
 std::string with_inbox_default(std::string_view migration) {
   std::string text(migration);
-  if (const std::size_t at = text.find(kBareInboxTime); at != std::string::npos)
-    text.insert(at + kBareInboxTime.size() - 1,
+  if (const std::size_t at = text.find(kInboxTimeWithoutDefault); at != std::string::npos)
+    text.insert(at + kInboxTimeWithoutDefault.size() - 1,
                 " DEFAULT (CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER))");
   return text;
 }
 
 bool lacks_inbox_default(Statements& statements) {
-  const std::vector<std::string> parts = parts_of(statements, kInboxName);
+  const std::vector<std::string> parts = create_statements_of(statements, kInboxName);
   return !parts.empty() && sql::sqlite::kSchema[2].text.starts_with(parts.front());
 }
 
 void add_inbox_default(Statements& statements) {
   const std::string columns = "consumer, event_no, consume_time";
-  rebuild_table(statements, kInboxName, with_inbox_default(parts_of(statements, kInboxName).front()), columns, columns);
+  rebuild_table(statements, kInboxName, with_inbox_default(create_statements_of(statements, kInboxName).front()),
+                columns, columns);
 }
 
 std::string current_schema() {
@@ -124,18 +126,18 @@ std::string current_schema() {
   return script;
 }
 
-bool counts_its_ids(Statements& statements) {
-  const TableShape outbox = read_file_table(statements, backends::kOutboxName);
+bool outbox_has_autoincrement(Statements& statements) {
+  const TableShape outbox = read_table_shape(statements, backends::kOutboxName);
   const ColumnShape* id = outbox.column("id");
   return id == nullptr || id->auto_increment;
 }
 
-backends::ShapeRules shape_rules() {
+backends::DriftCheckRules shape_rules() {
   return {.script = current_schema(),
-          .escapes = false,
-          .read = read_file_table,
-          .type_for = file_type_for,
-          .collation_for = file_collation_for,
+          .has_backslash_escapes = false,
+          .read = read_table_shape,
+          .type_holding_both = repaired_type_for,
+          .required_collation = repaired_collation_for,
           .cause =
               "a Django migration, Alembic's batch mode, GORM's AutoMigrate and drizzle-kit do that when they "
               "rebuild a table that a model maps"};
@@ -145,10 +147,10 @@ void mend_table(Statements& statements, const backends::TableDrift& drift) {
   const std::string& table = drift.real.name;
   const auto run = [&](const std::string& script) { statements.driver().execute(script, "repair " + table); };
   for (const backends::KeyDrift& key : drift.keys) run("DROP INDEX " + key.wanted.name + "; " + key.wanted.text);
-  if (!drift.columns.empty()) mend_columns(statements, drift);
+  if (!drift.columns.empty()) repair_columns(statements, drift);
   // The ids of purged events must not be reused either.
-  const std::int64_t given = read_file_table(statements, table).last_id;
-  if (const std::int64_t last = std::max(drift.real.last_id, drift.archived_id); last > given)
+  const std::int64_t given = read_table_shape(statements, table).last_id;
+  if (const std::int64_t last = std::max(drift.real.last_id, drift.reusable_archived_id); last > given)
     run("DELETE FROM sqlite_sequence WHERE name = '" + table + "'; INSERT INTO sqlite_sequence VALUES ('" + table +
         "', " + std::to_string(last) + ")");
 }

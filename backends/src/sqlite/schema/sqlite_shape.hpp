@@ -17,9 +17,9 @@ void add_inbox_default(Statements& statements);
 [[nodiscard]] std::string current_schema();
 
 /// Returns whether biz_outbox_event still has AUTOINCREMENT, without which SQLite forgets its highest id.
-[[nodiscard]] bool counts_its_ids(Statements& statements);
+[[nodiscard]] bool outbox_has_autoincrement(Statements& statements);
 
-[[nodiscard]] backends::ShapeRules shape_rules();
+[[nodiscard]] backends::DriftCheckRules shape_rules();
 /// Implements InitRun::Steps::mend in a transaction. Rows, extra columns, constraints, indexes and triggers stay.
 void mend_table(Statements& statements, const backends::TableDrift& drift);
 

@@ -19,7 +19,7 @@ namespace {
 
 namespace texts = sql::sqlite;
 
-constexpr std::int64_t kBatch = 10;  // Small, to remove few rows too many and keep the WAL short.
+constexpr std::int64_t kRowsPerRemoval = 10;  // Small, to remove few rows too many and keep the WAL short.
 
 using Ids = std::vector<std::int64_t>;
 using backends::Drops;
@@ -29,8 +29,9 @@ void remove_finished(Statements& statements, backends::EventTable table, std::sp
   add_to_counter(statements, "rollup_turn", 1);
 }
 
-Ids first_finished(Statements& statements, std::string_view text, const std::string& unowed = {}) {
-  return integers(unless_owed(statements, text, unowed).add(std::numeric_limits<std::int64_t>::max(), kBatch));
+Ids oldest_finished_ids(Statements& statements, std::string_view text, const std::string& not_needed_condition = {}) {
+  return integers(get_unless_still_needed(statements, text, not_needed_condition)
+                      .add(std::numeric_limits<std::int64_t>::max(), kRowsPerRemoval));
 }
 
 /// Estimates the file space for so many bytes of events. It doubles them, because b-tree pages are not full.
@@ -46,51 +47,54 @@ void purge_finished(Statements& statements, backends::EventTable table, std::spa
   add_to_counter(statements, "purged", std::ssize(ids));
 }
 
-bool has_unneeded(Statements& statements) {
-  return !first_finished(statements, texts::old_archived).empty() ||
-         !first_finished(statements, texts::finished, unowed(statements)).empty();
+bool has_purgeable_events(Statements& statements) {
+  return !oldest_finished_ids(statements, texts::old_archived).empty() ||
+         !oldest_finished_ids(statements, texts::finished, not_needed_condition(statements)).empty();
 }
 
 Buffer::Buffer(Statements& statements, const Bounds& bounds, std::optional<std::uint64_t> held)
-    : statements_(statements), bounds_(bounds), held_(held), room_(statements, bounds.db, bounds.max_bytes) {
+    : statements_(statements),
+      bounds_(bounds),
+      unfinished_count_(held),
+      file_budget_(statements, bounds.db, bounds.max_bytes) {
   if (bounds_.order != nullptr) bounds_.order->ensure_index(statements_);
 }
 
-Candidates Buffer::first(Stage stage, std::int64_t most, const std::string& unowed) {
-  if (bounds_.order != nullptr) return bounds_.order->first(statements_, stage, most, unowed);
-  if (stage == Stage::finished) return {first_finished(statements_, texts::finished, unowed)};
+DropCandidates Buffer::first(DropStage stage, std::int64_t most, const std::string& not_needed_condition) {
+  if (bounds_.order != nullptr) return bounds_.order->first(statements_, stage, most, not_needed_condition);
+  if (stage == DropStage::finished) return {oldest_finished_ids(statements_, texts::finished, not_needed_condition)};
   return {integers(statements_.get(texts::drop_candidates).add(most))};
 }
 
-bool Buffer::outranks_any(const Candidates& stored, std::span<const NewEvent> events) {
+bool Buffer::has_higher_class_than_any(const DropCandidates& stored, std::span<const NewEvent> events) {
   const auto is_lower = [&](const NewEvent& event) { return bounds_.order->rank_of(statements_, event) < stored.rank; };
   return std::any_of(events.begin(), events.end(), is_lower);
 }
 
 /// Purges a few events that nobody needs, archived ones first.
-void Buffer::purge_unneeded() {
-  Ids ids = first_finished(statements_, texts::old_archived);
+void Buffer::purge_unneeded_events() {
+  Ids ids = oldest_finished_ids(statements_, texts::old_archived);
   const auto table = ids.empty() ? backends::EventTable::main : backends::EventTable::archive;
   if (ids.empty()) {
-    const std::string condition = unowed(statements_);
-    ids = first(Stage::finished, kBatch, condition).ids;
-    may_have_owed_ = !condition.empty();
+    const std::string condition = not_needed_condition(statements_);
+    ids = first(DropStage::finished, kRowsPerRemoval, condition).ids;
+    may_have_subscriber_backlog_ = !condition.empty();
   }
   purge_finished(statements_, table, ids);
-  may_have_unneeded_ = !ids.empty();
-  if (may_have_unneeded_) --removals_left_;
+  may_have_purgeable_events_ = !ids.empty();
+  if (may_have_purgeable_events_) --removals_left_;
 }
 
 /// The events' queued deliveries go too, or they would fill the buffer. Held ones are left to a relay, since others may
 /// stand behind them, and so are those of jobs.
-void Buffer::drop(Stage stage, const Candidates& events) {
+void Buffer::drop(DropStage stage, const DropCandidates& events) {
   const Ids& ids = events.ids;
-  if (stage == Stage::finished) {
+  if (stage == DropStage::finished) {
     remove_finished(statements_, backends::EventTable::main, ids);
   } else {
     statements_.remove(texts::delete_rows, ids);
     backends::erase_marks(statements_, ids);
-    if (held_) *held_ -= ids.size();
+    if (unfinished_count_) *unfinished_count_ -= ids.size();
   }
   bounds_.drops->events += ids.size();
   add_to_counter(statements_, "dropped", std::ssize(ids));
@@ -102,164 +106,170 @@ void Buffer::drop(Stage stage, const Candidates& events) {
 }
 
 void Buffer::measure() {
-  if (std::exchange(is_measured_, true)) return;
-  room_.measure();
-  room_.record();
+  if (std::exchange(is_file_measured_, true)) return;
+  file_budget_.measure();
+  file_budget_.record();
 }
 
 void Buffer::refuse(const char* cause) const {
-  if (cause == Drops::kForDisk)
+  if (cause == Drops::kCauseDiskFull)
     throw BufferFull("no room on the disk, and no delivered event is left to remove; nothing was written");
   throw BufferFull("max_bytes=" + std::to_string(bounds_.max_bytes) + " is used up by events not delivered yet" +
-                   (room_.application() == 0 ? "" : " and the file's other tables") + "; nothing was written");
+                   (file_budget_.application_table_bytes() == 0 ? "" : " and the file's other tables") +
+                   "; nothing was written");
 }
 
 bool Buffer::fits(std::uint64_t bytes) {
-  room_.expect_wal(file_bytes_for(bytes));
-  return room_.left() >= file_bytes_for(bytes);
+  file_budget_.set_expected_wal_bytes(file_bytes_for(bytes));
+  return file_budget_.left() >= file_bytes_for(bytes);
 }
 
 void Buffer::require_possible(std::uint64_t bytes) {
   const std::int64_t size = file_bytes(statements_).size;
-  if (file_bytes_for(bytes) > std::max(size, room_.largest_by_limit())) refuse(Drops::kForMaxBytes);
-  if (file_bytes_for(bytes) > std::max(size, room_.disk().largest_file())) refuse(Drops::kForDisk);
+  if (file_bytes_for(bytes) > std::max(size, file_budget_.max_size_by_limit())) refuse(Drops::kCauseMaxBytes);
+  if (file_bytes_for(bytes) > std::max(size, file_budget_.disk().largest_file())) refuse(Drops::kCauseDiskFull);
 }
 
 bool Buffer::make_room(std::span<const NewEvent> events, std::uint64_t bytes) {
   const std::int64_t needed = file_bytes_for(bytes);
   const auto shortage = [&](std::int64_t step) -> const char* {
     const FileBytes file = file_bytes(statements_);
-    if (file.room(room_.largest_by_limit()) < needed + step) return Drops::kForMaxBytes;
-    return file.room(room_.largest_on_disk()) < needed ? Drops::kForDisk : nullptr;
+    if (file.room(file_budget_.max_size_by_limit()) < needed + step) return Drops::kCauseMaxBytes;
+    return file.room(file_budget_.max_size_by_disk()) < needed ? Drops::kCauseDiskFull : nullptr;
   };
   const char* cause = shortage(0);
   if (cause == nullptr) return true;
-  if (cause == Drops::kForMaxBytes) measure();
-  const Removal end = free_until(events, [&] { return shortage(room_.step()); });
+  if (cause == Drops::kCauseMaxBytes) measure();
+  const RemovalOutcome end = remove_events_until_room(events, [&] { return shortage(file_budget_.step()); });
   cause = shortage(0);
-  if (cause != nullptr && end != Removal::outranked) refuse(cause);
+  if (cause != nullptr && end != RemovalOutcome::blocked_by_higher_class) refuse(cause);
   return cause == nullptr;
 }
 
 bool Buffer::shrink(std::size_t most) {
   removals_left_ = most;
   measure();
-  // Some more is freed than is_short_of_room() asks for, so that the next transaction is not due at once.
+  // Some more is freed than is_short_of_space() asks for, so that the next transaction is not due at once.
   const std::int64_t margin = kPageSlack + static_cast<std::int64_t>(bounds_.max_bytes / 64);
-  const std::int64_t headroom = room_.disk().headroom();
-  const Removal end = free_until({}, [&]() -> const char* {
+  const std::int64_t headroom = file_budget_.disk().headroom();
+  const RemovalOutcome end = remove_events_until_room({}, [&]() -> const char* {
     const FileBytes file = file_bytes(statements_);
-    if (file.used() + margin > room_.largest_by_limit()) return Drops::kForMaxBytes;
+    if (file.used() + margin > file_budget_.max_size_by_limit()) return Drops::kCauseMaxBytes;
     // If the application's tables have filled the disk, the few events beside them are still to be delivered.
-    const bool may_help = may_have_unneeded_ || file.used() - room_.application() > headroom;
-    return may_help && file.room(room_.largest_on_disk()) < headroom * 3 / 4 ? Drops::kForDisk : nullptr;
+    const bool may_help = may_have_purgeable_events_ || file.used() - file_budget_.application_table_bytes() > headroom;
+    return may_help && file.room(file_budget_.max_size_by_disk()) < headroom * 3 / 4 ? Drops::kCauseDiskFull : nullptr;
   });
-  return end != Removal::interrupted;
+  return end != RemovalOutcome::interrupted;
 }
 
-Buffer::Removal Buffer::free_until(std::span<const NewEvent> events, const Shortage& shortage) {
+Buffer::RemovalOutcome Buffer::remove_events_until_room(std::span<const NewEvent> events,
+                                                        const ShortageCheck& shortage) {
   std::size_t allowed_rank = 0;
   while (const char* cause = shortage()) {
-    if (removals_left_ == 0) return Removal::interrupted;
-    if (may_have_unneeded_) {
-      purge_unneeded();
+    if (removals_left_ == 0) return RemovalOutcome::interrupted;
+    if (may_have_purgeable_events_) {
+      purge_unneeded_events();
       continue;
     }
-    if (bounds_.on_full != OnFull::drop_oldest) return Removal::nothing_left;
-    const Candidates owed = may_have_owed_ ? first(Stage::finished, kBatch) : Candidates{};
-    may_have_owed_ = !owed.ids.empty();
-    const Candidates waiting = owed.ids.empty() || owed.rank != 0 ? first(Stage::waiting, kBatch) : owed;
+    if (bounds_.on_full != OnFull::drop_oldest) return RemovalOutcome::nothing_left;
+    const DropCandidates owed =
+        may_have_subscriber_backlog_ ? first(DropStage::finished, kRowsPerRemoval) : DropCandidates{};
+    may_have_subscriber_backlog_ = !owed.ids.empty();
+    const DropCandidates waiting =
+        owed.ids.empty() || owed.rank != 0 ? first(DropStage::waiting, kRowsPerRemoval) : owed;
     const bool takes_owed = !owed.ids.empty() && (waiting.ids.empty() || owed.rank <= waiting.rank);
-    const Candidates& next = takes_owed ? owed : waiting;
-    if (next.ids.empty()) return Removal::nothing_left;
+    const DropCandidates& next = takes_owed ? owed : waiting;
+    if (next.ids.empty()) return RemovalOutcome::nothing_left;
     bounds_.drops->cause = cause;
-    if (next.rank > allowed_rank && outranks_any(next, events)) return Removal::outranked;
+    if (next.rank > allowed_rank && has_higher_class_than_any(next, events))
+      return RemovalOutcome::blocked_by_higher_class;
     allowed_rank = next.rank;
-    drop(takes_owed ? Stage::finished : Stage::waiting, next);
+    drop(takes_owed ? DropStage::finished : DropStage::waiting, next);
     --removals_left_;
   }
-  return Removal::has_room;
+  return RemovalOutcome::has_room;
 }
 
 // On a full disk, a plain INSERT succeeds only if it finds free pages in the file. There must be as many as the WAL can
 // hold, or the file would grow into the headroom bit by bit, and leave none for the WAL.
-bool is_short_of_room(Statements& statements, const Bounds& bounds) {
+bool is_short_of_space(Statements& statements, const Bounds& bounds) {
   if (!bounds.any()) return false;
-  const Room room(statements, bounds.db, bounds.max_bytes);
+  const FileSizeBudget room(statements, bounds.db, bounds.max_bytes);
   const FileBytes file = file_bytes(statements);
-  return file.used() > room.largest_by_limit() || file.room(room.largest_on_disk()) < room.disk().headroom() / 2;
+  return file.used() > room.max_size_by_limit() || file.room(room.max_size_by_disk()) < room.disk().headroom() / 2;
 }
 
 void Buffer::note_inserted(std::span<const AppendResult> results) {
   for (const AppendResult& result : results) {
     if (result.status != AppendStatus::inserted) continue;
-    ++inserted_;
-    if (held_) ++*held_;
+    ++inserted_count_;
+    if (unfinished_count_) ++*unfinished_count_;
   }
 }
 
 void Buffer::drop_new(const NewEvent& event, std::int64_t id) {
-  drop(Stage::waiting, {{id}, bounds_.order->rank_of(statements_, event)});
-  --inserted_;
+  drop(DropStage::waiting, {{id}, bounds_.order->rank_of(statements_, event)});
+  --inserted_count_;
 }
 
 void Buffer::enforce_max_events() {
-  if (bounds_.max_events == 0 || inserted_ == 0) return;
-  if (!held_) held_ = static_cast<std::uint64_t>(statements_.integer(texts::count_unsettled));
-  if (*held_ <= bounds_.max_events) return;
+  if (bounds_.max_events == 0 || inserted_count_ == 0) return;
+  if (!unfinished_count_) unfinished_count_ = static_cast<std::uint64_t>(statements_.integer(texts::count_unsettled));
+  if (*unfinished_count_ <= bounds_.max_events) return;
   const bool drops = bounds_.on_full == OnFull::drop_oldest;
   const auto leased = static_cast<std::uint64_t>(drops ? statements_.integer(texts::count_leased) : 0);
-  const std::uint64_t places = backends::buffer_places(bounds_.max_events, leased, inserted_);
-  while (*held_ > places) {
-    const Candidates next = drops ? first(Stage::waiting, static_cast<std::int64_t>(*held_ - places)) : Candidates{};
+  const std::uint64_t places = backends::effective_buffer_capacity(bounds_.max_events, leased, inserted_count_);
+  while (*unfinished_count_ > places) {
+    const DropCandidates next =
+        drops ? first(DropStage::waiting, static_cast<std::int64_t>(*unfinished_count_ - places)) : DropCandidates{};
     if (next.ids.empty())
       throw BufferFull("it holds max_events=" + std::to_string(bounds_.max_events) +
                        " events that are not delivered yet; nothing was written");
-    bounds_.drops->cause = Drops::kForMaxEvents;
-    drop(Stage::waiting, next);
+    bounds_.drops->cause = Drops::kCauseMaxEvents;
+    drop(DropStage::waiting, next);
   }
 }
 
 // A count takes time in proportion to the backlog, so it is repeated only when an eighth of that has changed.
-bool DropRisk::is_near(Statements& statements, const Bounds& bounds, std::size_t events) {
+bool DropRisk::is_drop_likely_soon(Statements& statements, const Bounds& bounds, std::size_t events) {
   if (bounds.on_full != OnFull::drop_oldest || !bounds.any()) return false;
   const std::int64_t last_id = last_event_id(statements);
   const std::uint64_t added =
       static_cast<std::uint64_t>(last_id) - static_cast<std::uint64_t>(std::exchange(last_id_, last_id));
-  until_count_ -= std::min(until_count_, std::min(until_count_, added) + events);
-  if (until_count_ > 0) return is_near_;
+  events_until_recount_ -= std::min(events_until_recount_, std::min(events_until_recount_, added) + events);
+  if (events_until_recount_ > 0) return is_drop_likely_soon_;
   const std::int64_t held = statements.integer(texts::count_unsettled);
-  until_count_ = static_cast<std::uint64_t>(held) / 8;
+  events_until_recount_ = static_cast<std::uint64_t>(held) / 8;
   const auto are_most_unfinished = [&] {
-    Statement& finished = unless_owed(statements, texts::finished, {});
+    Statement& finished = get_unless_still_needed(statements, texts::finished, {});
     return std::ssize(integers(finished.add(std::numeric_limits<std::int64_t>::max(), held))) < held;
   };
   // Claims on most of the file would leave nothing to drop, and new events would be refused.
   const bool has_room_for_claims = static_cast<std::uint64_t>(held) > 2 * events;
   const auto is_half_full = [&] {
-    const Room room(statements, bounds.db, bounds.max_bytes);
+    const FileSizeBudget room(statements, bounds.db, bounds.max_bytes);
     const FileBytes file = file_bytes(statements);
-    return file.room(room.largest_by_limit()) < static_cast<std::int64_t>(bounds.max_bytes / 2) ||
-           file.room(room.largest_on_disk()) < file.used();
+    return file.room(room.max_size_by_limit()) < static_cast<std::int64_t>(bounds.max_bytes / 2) ||
+           file.room(room.max_size_by_disk()) < file.used();
   };
-  is_near_ = (bounds.max_events != 0 && static_cast<std::uint64_t>(held) > bounds.max_events / 2) ||
-             (has_room_for_claims && is_half_full() && are_most_unfinished());
-  return is_near_;
+  is_drop_likely_soon_ = (bounds.max_events != 0 && static_cast<std::uint64_t>(held) > bounds.max_events / 2) ||
+                         (has_room_for_claims && is_half_full() && are_most_unfinished());
+  return is_drop_likely_soon_;
 }
 
-std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes) {
+std::size_t event_capacity_left(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes) {
   constexpr std::uint64_t kUsualEvent = 1024;
   if (bounds.on_full == OnFull::drop_oldest || !bounds.any()) return SIZE_MAX;
   const auto held = static_cast<std::uint64_t>(statements.integer(texts::count_unsettled));
   std::uint64_t room = bounds.max_events == 0 ? SIZE_MAX : bounds.max_events - std::min(held, bounds.max_events);
   const std::int64_t needed = file_bytes_for(payload_bytes + kUsualEvent);
-  Room file(statements, bounds.db, bounds.max_bytes);
-  file.expect_wal(needed);
+  FileSizeBudget file(statements, bounds.db, bounds.max_bytes);
+  file.set_expected_wal_bytes(needed);
   const auto usual_events = [&] {
     const auto free = static_cast<std::uint64_t>(std::max<std::int64_t>(0, file.left() - kPageSlack));
     return 1 + free / (2 * std::max(payload_bytes, kUsualEvent));
   };
-  if (held > 0 && usual_events() <= room && !has_unneeded(statements)) {
+  if (held > 0 && usual_events() <= room && !has_purgeable_events(statements)) {
     if (file.left() < needed) file.measure();
     room = file.left() < needed ? 0 : std::min(room, usual_events());
   }

@@ -48,7 +48,7 @@ class Buffer {
   /// drop_oldest drops, in each class, those that only subscriptions still need before the unfinished. Returns false if
   /// the next to go is of a higher class than one of the events. Throws `full` if nothing can go.
   [[nodiscard]] bool make_room(std::span<const NewEvent> events, std::uint64_t bytes);
-  /// Makes room in the same way after plain INSERTs, which make none themselves: see is_short_of_room(). It stops
+  /// Makes room in the same way after plain INSERTs, which make none themselves: see is_short_of_space(). It stops
   /// after `most` removals of a few events each, which bounds the WAL of its transaction, and then returns false.
   [[nodiscard]] bool shrink(std::size_t most);
   void note_inserted(std::span<const AppendResult> results);
@@ -57,37 +57,39 @@ class Buffer {
   /// Drops what is above max_events, new events included: see buffer_places(). Throws `full`.
   void enforce_max_events();
 
-  [[nodiscard]] std::optional<std::uint64_t> held() const noexcept { return held_; }
+  [[nodiscard]] std::optional<std::uint64_t> held() const noexcept { return unfinished_count_; }
 
  private:
   /// Tells why the removal of events has ended.
-  enum class Removal { has_room, nothing_left, outranked, interrupted };
+  enum class RemovalOutcome { has_room, nothing_left, blocked_by_higher_class, interrupted };
 
-  [[nodiscard]] Candidates first(Stage stage, std::int64_t most, const std::string& unowed = {});
-  [[nodiscard]] bool outranks_any(const Candidates& stored, std::span<const NewEvent> events);
-  /// Returns the limit that leaves too little room (Drops::kForMaxBytes or Drops::kForDisk), or nullptr if none does.
-  using Shortage = std::function<const char*()>;
-  [[nodiscard]] Removal free_until(std::span<const NewEvent> events, const Shortage& shortage);
-  /// Brings `room_` up to date, once in a transaction.
+  [[nodiscard]] DropCandidates first(DropStage stage, std::int64_t most, const std::string& not_needed_condition = {});
+  [[nodiscard]] bool has_higher_class_than_any(const DropCandidates& stored, std::span<const NewEvent> events);
+  /// Returns the limit that leaves too little room (Drops::kCauseMaxBytes or Drops::kCauseDiskFull), or nullptr if none
+  /// does.
+  using ShortageCheck = std::function<const char*()>;
+  [[nodiscard]] RemovalOutcome remove_events_until_room(std::span<const NewEvent> events,
+                                                        const ShortageCheck& shortage);
+  /// Brings `file_budget_` up to date, once in a transaction.
   void measure();
   [[noreturn]] void refuse(const char* cause) const;
-  void purge_unneeded();
-  void drop(Stage stage, const Candidates& events);
+  void purge_unneeded_events();
+  void drop(DropStage stage, const DropCandidates& events);
 
   Statements& statements_;
   Bounds bounds_;
-  std::optional<std::uint64_t> held_;
-  std::uint64_t inserted_{0};
-  Room room_;
-  bool is_measured_{false};
+  std::optional<std::uint64_t> unfinished_count_;
+  std::uint64_t inserted_count_{0};
+  FileSizeBudget file_budget_;
+  bool is_file_measured_{false};
   std::size_t removals_left_{SIZE_MAX};
   // A search for finished events that finds none has read the whole table, so it is not repeated.
-  bool may_have_unneeded_{true};
-  bool may_have_owed_{true};
+  bool may_have_purgeable_events_{true};
+  bool may_have_subscriber_backlog_{true};
 };
 
 /// Returns whether plain INSERTs have taken the file beyond max_bytes, or will soon find no room on the disk.
-[[nodiscard]] bool is_short_of_room(Statements& statements, const Bounds& bounds);
+[[nodiscard]] bool is_short_of_space(Statements& statements, const Bounds& bounds);
 
 /// Tells whether a store with on_full=drop_oldest is more than half full. Write-once delivery then has to claim its
 /// events, since only a claim keeps an event from being dropped, and counted as lost, while it is being delivered.
@@ -95,19 +97,20 @@ class Buffer {
 class DropRisk {
  public:
   /// Call it with the number of events that are about to be delivered.
-  [[nodiscard]] bool is_near(Statements& statements, const Bounds& bounds, std::size_t events);
+  [[nodiscard]] bool is_drop_likely_soon(Statements& statements, const Bounds& bounds, std::size_t events);
 
  private:
-  bool is_near_{false};
-  std::uint64_t until_count_{0};  ///< So many events may come or go before the backlog is counted again.
+  bool is_drop_likely_soon_{false};
+  std::uint64_t events_until_recount_{0};  ///< So many events may come or go before the backlog is counted again.
   std::int64_t last_id_{0};
 };
 
 /// As IConsumingStore::room(). Call it within a transaction.
-[[nodiscard]] std::size_t room_within(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes);
+[[nodiscard]] std::size_t event_capacity_left(Statements& statements, const Bounds& bounds,
+                                              std::uint64_t payload_bytes);
 
 /// Returns whether any finished event is left that no subscription needs.
-[[nodiscard]] bool has_unneeded(Statements& statements);
+[[nodiscard]] bool has_purgeable_events(Statements& statements);
 /// Deletes finished events and adds them to the counters. Call it within a write transaction.
 void purge_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids);
 

@@ -16,7 +16,7 @@ namespace texts = sql::sqlite;
 constexpr std::string_view kCounterPrefix = "dropped:";
 
 /// Returns the condition of glob_match(). Whether GLOB matches a BLOB depends on how a writer's SQLite was built.
-std::string matches(const char* text, const std::string& glob) {
+std::string glob_condition_sql(const char* text, const std::string& glob) {
   std::string literal = backends::replaced_everywhere(backends::enclosed(glob, '\''), "[", "[[]");
   literal = backends::replaced_everywhere(std::move(literal), "{", "' || char(123) || '");  // Braces enclose names.
   return std::string("coalesce(CAST(") + text + " AS TEXT), '') GLOB " + literal;
@@ -27,35 +27,38 @@ std::string rank_expression(const std::vector<RoutePattern>& classes, const std:
   std::string text = "CASE";
   for (const std::size_t rank : ranks) {
     const RoutePattern& pattern = classes[rank];
-    text += " WHEN " + (pattern.channel == "*" ? "" : matches("publish_channel", pattern.channel) + " AND ");
-    text += matches("coalesce(nullif(topic, ''), event_type)", pattern.topic) + " THEN " + std::to_string(rank);
+    text += " WHEN " + (pattern.channel == "*" ? "" : glob_condition_sql("publish_channel", pattern.channel) + " AND ");
+    text +=
+        glob_condition_sql("coalesce(nullif(topic, ''), event_type)", pattern.topic) + " THEN " + std::to_string(rank);
   }
   return text + " END";
 }
 
 }  // namespace
 
-DropOrder::DropOrder(std::vector<RoutePattern> classes, bool drops) : classes_(std::move(classes)) {
+DropOrder::DropOrder(std::vector<RoutePattern> classes, bool drops) : drop_classes_(std::move(classes)) {
   if (!drops) throw ConfigError("drop_order needs on_full=drop_oldest, and max_events or max_bytes");
-  detail::require_valid_drop_order(classes_);
-  const std::vector<std::size_t> ranks = backends::complete_drop_classes(classes_);
-  rank_ = rank_expression(classes_, ranks);
-  index_ = backends::render_sql(texts::drop_order_index, {{"stage", texts::drop_stage}, {"rank", rank_}});
+  detail::require_valid_drop_order(drop_classes_);
+  const std::vector<std::size_t> ranks = backends::add_default_and_rank_classes(drop_classes_);
+  rank_sql_ = rank_expression(drop_classes_, ranks);
+  create_index_sql_ =
+      backends::render_sql(texts::drop_order_index, {{"stage", texts::drop_stage}, {"rank", rank_sql_}});
 }
 
 void DropOrder::ensure_index(Statements& statements) const {
   const std::optional<std::string> present = first_text(statements.get(texts::drop_order_in_use));
-  if (present == index_) return;
+  if (present == create_index_sql_) return;
   if (present) statements.driver().execute(std::string(texts::forget_drop_order), "change the drop_order");
-  statements.driver().execute(index_, "create an index");
+  statements.driver().execute(create_index_sql_, "create an index");
 }
 
-Candidates DropOrder::first(Statements& statements, Stage stage, std::int64_t most, const std::string& unowed) const {
-  const std::string condition = unowed.empty() ? "" : " AND " + unowed;
-  Statement& list =
-      statements.get(texts::in_drop_order, nullptr,
-                     {{"stage", texts::drop_stage}, {"rank", rank_}, {"unowed", condition}}, unowed.empty() ? 0 : 1);
-  Candidates found;
+DropCandidates DropOrder::first(Statements& statements, DropStage stage, std::int64_t most,
+                                const std::string& not_needed_condition) const {
+  const std::string condition = not_needed_condition.empty() ? "" : " AND " + not_needed_condition;
+  Statement& list = statements.get(texts::in_drop_order, nullptr,
+                                   {{"stage", texts::drop_stage}, {"rank", rank_sql_}, {"unowed", condition}},
+                                   not_needed_condition.empty() ? 0 : 1);
+  DropCandidates found;
   for (const Query rows(list.add(stage, most)); rows->next();) {
     const auto rank = static_cast<std::size_t>(rows->integer(1));
     if (!found.ids.empty() && rank != found.rank) break;
@@ -66,13 +69,13 @@ Candidates DropOrder::first(Statements& statements, Stage stage, std::int64_t mo
 }
 
 std::size_t DropOrder::rank_of(Statements& statements, const NewEvent& event) const {
-  Statement& rank = statements.get(texts::drop_rank, nullptr, {{"rank", rank_}});
+  Statement& rank = statements.get(texts::drop_rank, nullptr, {{"rank", rank_sql_}});
   return static_cast<std::size_t>(
       first_integer(rank.add(event.publish_channel, event.topic, event.event_type)).value_or(0));
 }
 
-void DropOrder::count_dropped(Statements& statements, const Candidates& dropped) const {
-  add_to_counter(statements, std::string(kCounterPrefix) + classes_.at(dropped.rank).to_string(),
+void DropOrder::count_dropped(Statements& statements, const DropCandidates& dropped) const {
+  add_to_counter(statements, std::string(kCounterPrefix) + drop_classes_.at(dropped.rank).to_string(),
                  std::ssize(dropped.ids));
 }
 

@@ -9,10 +9,10 @@
 namespace waybill::sqlite {
 
 /// The values are those of the SQL text `drop_stage`. Events in progress are in neither.
-enum class Stage { waiting = 1, finished = 2 };
+enum class DropStage { waiting = 1, finished = 2 };
 
 /// The oldest events of one class, which are the next to be removed.
-struct Candidates {
+struct DropCandidates {
   std::vector<std::int64_t> ids{};
   std::size_t rank{0};  ///< The class with the rank 0 is dropped first.
 };
@@ -31,18 +31,19 @@ class DropOrder {
 
   /// Within a write transaction, before first(): creates the index, or replaces that of another order.
   void ensure_index(Statements& statements) const;
-  /// Returns up to `most` events of the lowest class that has any. `unowed` is a further condition, if not empty.
-  [[nodiscard]] Candidates first(Statements& statements, Stage stage, std::int64_t most,
-                                 const std::string& unowed = {}) const;
+  /// Returns up to `most` events of the lowest class that has any. `not_needed_condition` is a further condition, if
+  /// not empty.
+  [[nodiscard]] DropCandidates first(Statements& statements, DropStage stage, std::int64_t most,
+                                     const std::string& not_needed_condition = {}) const;
   [[nodiscard]] std::size_t rank_of(Statements& statements, const NewEvent& event) const;
-  void count_dropped(Statements& statements, const Candidates& dropped) const;
+  void count_dropped(Statements& statements, const DropCandidates& dropped) const;
 
  private:
   DropOrder(std::vector<RoutePattern> classes, bool drops);
 
-  std::vector<RoutePattern> classes_;
-  std::string rank_;  ///< This SQL expression is the only place that tells an event's class.
-  std::string index_;
+  std::vector<RoutePattern> drop_classes_;
+  std::string rank_sql_;  ///< This SQL expression is the only place that tells an event's class.
+  std::string create_index_sql_;
 };
 
 /// Reads what DropOrder::count_dropped() has counted, under any order.

@@ -32,10 +32,10 @@ class FileMaintenance {
  public:
   /// Makes room and checkpoints. Without `may_drop`, it only purges finished events. Room is made first, because a
   /// checkpoint on a full disk lets the writers go on.
-  void tend(Store& store, bool may_drop) {
+  void maintain(Store& store, bool may_drop) {
     try {
       make_room(store, may_drop);
-      undo_growth(store);
+      shrink_overgrown_file(store);
     } catch (const StorageError& error) {
       // Even if no room can be made, the WAL must not grow without bound.
       if (error.code() == ErrorCode::busy || error.code() == ErrorCode::full) checkpoint(store);
@@ -45,18 +45,18 @@ class FileMaintenance {
   }
   /// Returns after how long to look again even if nothing is written, because something had to be put off.
   [[nodiscard]] Duration retry_in() const {
-    const Duration checkpoint = retry_in_ > Duration{0} ? retry_in_ : Duration::max();
+    const Duration checkpoint = checkpoint_retry_delay_ > Duration{0} ? checkpoint_retry_delay_ : Duration::max();
     return is_making_room_postponed_ ? std::min(checkpoint, std::max<Duration>(next_room_attempt_at_ - steady_time(),
                                                                                std::chrono::milliseconds{50}))
                                      : checkpoint;
   }
   void cancel_retries() {
-    retry_in_ = Duration{0};
+    checkpoint_retry_delay_ = Duration{0};
     is_making_room_postponed_ = false;
   }
 
   /// Runs `work`, and logs a failure unless it is the same as the last one.
-  void attempt(const SqliteOptions& options, const std::function<void()>& work) noexcept {
+  void run_logging_errors(const SqliteOptions& options, const std::function<void()>& work) noexcept {
     try {
       work();
     } catch (const std::exception& error) {
@@ -68,19 +68,20 @@ class FileMaintenance {
   }
 
  private:
-  static constexpr std::size_t kRemovalsAtOnce = 4096;
+  static constexpr std::size_t kMaxRemovalsPerTransaction = 4096;
 
   /// Checkpoints a little later than our own connections, which would otherwise each be followed by one more.
   void checkpoint(Store& store) {
     Connection& connection = store.connection();
     const std::int64_t usual = longest_wal(store.options(), connection.real_path());
     const std::int64_t end = connection.unmoved_wal_end();
-    const bool is_retry = retry_in_ > Duration{0} && steady_time() >= retry_at_;
+    const bool is_retry = checkpoint_retry_delay_ > Duration{0} && steady_time() >= checkpoint_retry_at_;
     if (end < wal_end_at_last_checkpoint_) wal_end_at_last_checkpoint_ = 0;
     if (!is_retry && end < std::max(usual, wal_end_at_last_checkpoint_) + usual / 8) return;
     wal_end_at_last_checkpoint_ = end;
-    retry_in_ = std::clamp<Duration>(2 * retry_in_, std::chrono::milliseconds{50}, std::chrono::minutes{1});
-    retry_at_ = steady_time() + retry_in_;
+    checkpoint_retry_delay_ =
+        std::clamp<Duration>(2 * checkpoint_retry_delay_, std::chrono::milliseconds{50}, std::chrono::minutes{1});
+    checkpoint_retry_at_ = steady_time() + checkpoint_retry_delay_;
     // On a full disk, the file can only grow into the reserve.
     const bool needs_reserve = usual < checkpoint_threshold_bytes(store.options());
     if (!needs_reserve &&
@@ -92,8 +93,8 @@ class FileMaintenance {
       if (!store.reserve().empty_wal()) return;
       wal_end_at_last_checkpoint_ = 0;
     }
-    retry_in_ = Duration{0};
-    store.reserve().tend();
+    checkpoint_retry_delay_ = Duration{0};
+    store.reserve().maintain();
   }
 
   /// Makes room for the events that plain SQL inserts.
@@ -101,12 +102,12 @@ class FileMaintenance {
     if (std::exchange(last_try_could_drop_events_, may_drop) != may_drop) next_room_attempt_at_ = Duration{0};
     is_making_room_postponed_ = steady_time() < next_room_attempt_at_;
     if (is_making_room_postponed_) return;
-    const auto is_short = [&] { return is_short_of_room(store.table().upkeep(), store.bounds()); };
+    const auto is_short = [&] { return is_short_of_space(store.table().upkeep(), store.bounds()); };
     if (!store.bounds().any() || !store.read("make room", is_short)) return;
     // If the disk lacks headroom, finished events are purged to restore it, whichever file has taken the space.
     const auto can_purge_for_headroom = [&] {
       return file_bytes(store.rows()).size > DiskShare(store.connection().real_path()).largest_file() &&
-             can_shrink(store) && has_unneeded(store.table().upkeep());
+             can_shrink(store) && has_purgeable_events(store.table().upkeep());
     };
     while (store.read("make room", can_purge_for_headroom) && purge_for_room(store)) continue;
     const std::unique_ptr<const DropOrder> order = store.options().table ? nullptr : DropOrder::of(store.options());
@@ -120,7 +121,7 @@ class FileMaintenance {
       return true;
     };
     bool is_done = false;
-    for (std::size_t most = kRemovalsAtOnce; !is_done;)
+    for (std::size_t most = kMaxRemovalsPerTransaction; !is_done;)
       most = store.fitting(most, nullptr, [&](std::size_t count) {
         is_done = store.write_for(Purpose::make_room, "make room", [&] { return shrink(count); });
       });
@@ -128,22 +129,24 @@ class FileMaintenance {
 
   /// Plain INSERTs may outrun make_room(), and grow the file until the disk has no room for their WAL. This shrinks the
   /// file by that growth and no more. If another file has taken the headroom, it would also take whatever was freed.
-  void undo_growth(Store& store) {
+  void shrink_overgrown_file(Store& store) {
     if (!store.bounds().any() || !can_shrink(store)) return;
     const FileBytes file = file_bytes(store.rows());
     const std::int64_t largest = DiskShare(store.connection().real_path()).largest_file();
-    allowed_size_ = std::max(largest, std::min(allowed_size_, file.size));
-    std::int64_t pages = std::min(file.size - allowed_size_, file.unused) / store.rows().integer("PRAGMA page_size");
+    allowed_file_bytes_ = std::max(largest, std::min(allowed_file_bytes_, file.size));
+    std::int64_t pages =
+        std::min(file.size - allowed_file_bytes_, file.unused) / store.rows().integer("PRAGMA page_size");
     for (std::int64_t returned = 1; pages > 0 && returned != 0; pages -= returned)
       returned = static_cast<std::int64_t>(shrink_file(store, pages));
   }
 
   std::int64_t wal_end_at_last_checkpoint_{
       0};  ///< The WAL ended here at the last checkpoint, and has not started over since.
-  Duration retry_in_{0};
-  Duration retry_at_{0};
-  Duration next_room_attempt_at_{0};      ///< Not enough could be freed, so the next try waits until this time.
-  std::int64_t allowed_size_{INT64_MAX};  ///< The file had this size while the disk had its headroom, or at the start.
+  Duration checkpoint_retry_delay_{0};
+  Duration checkpoint_retry_at_{0};
+  Duration next_room_attempt_at_{0};  ///< Not enough could be freed, so the next try waits until this time.
+  std::int64_t allowed_file_bytes_{
+      INT64_MAX};  ///< The file had this size while the disk had its headroom, or at the start.
   bool is_making_room_postponed_{false};
   bool last_try_could_drop_events_{false};  ///< As at the last try.
   std::string last_error_;
@@ -156,7 +159,7 @@ void check_file(Store& store, Check check) {
       throw StorageError(ErrorCode::corrupt, "the file is damaged: " + damage->words);
     if (check == Check::routine) return;
     clear_suspected_damage(store.connection().real_path());
-    set_known_damage(store.connection().real_path(), {});
+    write_damage_report(store.connection().real_path(), {});
   });
 }
 
@@ -184,17 +187,18 @@ class FileWatchThread {
   FileWatchThread& operator=(const FileWatchThread&) = delete;
 
  private:
-  static constexpr Duration kRest = std::chrono::milliseconds{5};  // Short, as the WAL may grow unseen meanwhile.
-  static constexpr Duration kCheckEvery = std::chrono::hours{24};
-  static constexpr Duration kCheckAgain = std::chrono::minutes{1};
+  static constexpr Duration kPauseBetweenRounds =
+      std::chrono::milliseconds{5};  // Short, as the WAL may grow unseen meanwhile.
+  static constexpr Duration kDamageCheckInterval = std::chrono::hours{24};
+  static constexpr Duration kDamageRecheckDelay = std::chrono::minutes{1};
 
   void run() {
     const auto timeout = [&] {
-      return std::min(maintenance_.retry_in(), is_damage_suspected(path_) ? kCheckAgain : kCheckEvery);
+      return std::min(maintenance_.retry_in(), is_damage_suspected(path_) ? kDamageRecheckDelay : kDamageCheckInterval);
     };
-    for (Duration rest{0}; wakeup_.wait_for_write(rest, timeout()); rest = kRest) {
-      maintenance_.attempt(options_, [&] { check_damage_if_due(); });
-      maintenance_.attempt(options_, [&] { enforce_size_limits(); });
+    for (Duration rest{0}; wakeup_.wait_for_write(rest, timeout()); rest = kPauseBetweenRounds) {
+      maintenance_.run_logging_errors(options_, [&] { check_damage_if_due(); });
+      maintenance_.run_logging_errors(options_, [&] { enforce_size_limits(); });
     }
   }
 
@@ -204,13 +208,13 @@ class FileWatchThread {
   // Plain SQL reports no damage, and neither do the application's own statements.
   void check_damage_if_due() {
     const Duration now = steady_time();
-    const bool is_suspected = now >= not_before_ && is_damage_suspected(path_);
-    if (!is_suspected && (now < next_check_ || !options_.salvage)) return;
-    next_check_ = now + kCheckEvery;
-    not_before_ = now + kCheckAgain;
+    const bool is_suspected = now >= earliest_damage_recheck_ && is_damage_suspected(path_);
+    if (!is_suspected && (now < next_damage_check_ || !options_.salvage)) return;
+    next_damage_check_ = now + kDamageCheckInterval;
+    earliest_damage_recheck_ = now + kDamageRecheckDelay;
     const bool has_reason = is_suspected || !known_damage(path_).empty();
     check_file(store(), has_reason ? check_kind_for_suspect_file(options_) : Check::routine);
-    not_before_ = now;
+    earliest_damage_recheck_ = now;
   }
 
   void enforce_size_limits() {
@@ -225,9 +229,9 @@ class FileWatchThread {
       // Events that were already over the limit at the start are not dropped until the file grows further, so that they
       // get a chance to be delivered.
       const std::int64_t pages = open.connection().statements().integer("PRAGMA page_count");
-      has_grown_ = has_grown_ || (last_pages_ != 0 && pages > last_pages_);
-      last_pages_ = pages;
-      maintenance_.tend(open, has_grown_);
+      has_file_grown_ = has_file_grown_ || (last_page_count_ != 0 && pages > last_page_count_);
+      last_page_count_ = pages;
+      maintenance_.maintain(open, has_file_grown_);
     });
   }
 
@@ -236,10 +240,10 @@ class FileWatchThread {
   std::string path_;
   FileMaintenance maintenance_;
   std::optional<Store> store_;
-  std::int64_t last_pages_{0};
-  bool has_grown_{false};
-  Duration next_check_{steady_time() + kCheckEvery};
-  Duration not_before_{0};  ///< A check that has failed is not repeated at each append.
+  std::int64_t last_page_count_{0};
+  bool has_file_grown_{false};
+  Duration next_damage_check_{steady_time() + kDamageCheckInterval};
+  Duration earliest_damage_recheck_{0};  ///< A check that has failed is not repeated at each append.
   WakeUp wakeup_;
   std::thread thread_;
 };
@@ -249,11 +253,11 @@ class FileWatchThread {
 void tend_shared_file(Store& store) noexcept {
   if (store.options().mode == OpenMode::read_only) return;
   FileMaintenance maintenance;
-  maintenance.attempt(store.options(), [&] {
+  maintenance.run_logging_errors(store.options(), [&] {
     if (is_damage_suspected(real_path_of(store.options().path)))
       check_file(store, check_kind_for_suspect_file(store.options()));
     store.follow_rules();
-    store.guarded("checkpoint", [&] { maintenance.tend(store, true); });
+    store.guarded("checkpoint", [&] { maintenance.maintain(store, true); });
   });
 }
 

@@ -23,22 +23,22 @@ namespace {
 
 constexpr const char* kReserveSuffix = "-reserve";
 constexpr std::int64_t kKiB = 1024;
-constexpr std::int64_t kRoomToWork = 384 * kKiB;
-constexpr std::int64_t kLargestHeadroom = 1024 * kKiB;
-constexpr std::int64_t kSmallWal = 96 * kKiB;  // A smaller WAL is not worth a checkpoint.
-constexpr std::int64_t kSmallestReserve = 1024 * kKiB;
-constexpr std::uint64_t kLargestReserve = std::uint64_t{1} << 40;
-constexpr std::uint64_t kTendEvery = 256;  // Counted in transactions, on a disk with room.
+constexpr std::int64_t kWorkingSpaceBytes = 384 * kKiB;
+constexpr std::int64_t kMaxHeadroomBytes = 1024 * kKiB;
+constexpr std::int64_t kMinWalBytesToCheckpoint = 96 * kKiB;  // A smaller WAL is not worth a checkpoint.
+constexpr std::int64_t kMinReserveBytes = 1024 * kKiB;
+constexpr std::uint64_t kMaxReserveBytes = std::uint64_t{1} << 40;
+constexpr std::uint64_t kTransactionsPerReserveCheck = 256;  // Counted in transactions, on a disk with room.
 
 /// The defaults describe a disk that does not report its size, which is assumed to have room.
 struct DiskSpace {
   std::int64_t size{std::int64_t{1} << 60};
   std::int64_t free{size};
-  std::int64_t for_root{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
-  [[nodiscard]] std::int64_t to_work() const noexcept { return std::min(kRoomToWork, size / 5); }
+  std::int64_t root_only_free_bytes{0};  ///< Free blocks that ordinary users can't use. Not even root can use them all.
+  [[nodiscard]] std::int64_t working_space_bytes() const noexcept { return std::min(kWorkingSpaceBytes, size / 5); }
 };
 
-DiskSpace disk_of(const std::string& path) {
+DiskSpace disk_space_of(const std::string& path) {
   struct statvfs info {};
   if (::statvfs(path.c_str(), &info) != 0 || info.f_blocks == 0) return {};
   const auto bytes = [&](std::uint64_t blocks) {
@@ -52,13 +52,13 @@ DiskSpace disk_of(const std::string& path) {
 bool resize_reserve(const std::string& store, std::int64_t bytes) {
   const std::int64_t held = length_of(store + kReserveSuffix);
   if (bytes == held) return true;
-  const int file = open_beside(store, kReserveSuffix);
+  const int file = open_sidecar_file(store, kReserveSuffix);
   const bool done = file >= 0 && (bytes < held ? ::ftruncate(file, bytes) : ::fallocate(file, 0, 0, bytes)) == 0;
   if (file >= 0) {
     [[maybe_unused]] const int undone = done ? 0 : ::ftruncate(file, held);
     ::close(file);
   }
-  return done || disk_of(store).free >= bytes - held;
+  return done || disk_space_of(store).free >= bytes - held;
 }
 
 /// Grows as close to `bytes` as possible, since a file system needs some of its free space for itself.
@@ -69,25 +69,25 @@ void grow_reserve(const std::string& store, std::int64_t bytes) {
 }
 
 /// Unlike a file's length, its blocks also tell the truth while another process is resizing it.
-std::int64_t allocated_to(const std::string& path) {
+std::int64_t allocated_bytes_of(const std::string& path) {
   struct stat info {};
   return ::stat(path.c_str(), &info) == 0 ? std::int64_t{info.st_blocks} * 512 : 0;
 }
 
 std::int64_t max_reserve_bytes(const SqliteOptions& options) {
   if (options.mode == OpenMode::read_only) return 0;
-  const std::uint64_t bound = options.max_bytes != 0 ? wal_share(options.max_bytes) : kLargestReserve;
-  return static_cast<std::int64_t>(std::min({options.reserve, bound, kLargestReserve}));
+  const std::uint64_t bound = options.max_bytes != 0 ? wal_share(options.max_bytes) : kMaxReserveBytes;
+  return static_cast<std::int64_t>(std::min({options.reserve, bound, kMaxReserveBytes}));
 }
 
 }  // namespace
 
 std::int64_t free_bytes_including_reserve(const std::string& store) {
-  return disk_of(store).free + length_of(store + kReserveSuffix);
+  return disk_space_of(store).free + length_of(store + kReserveSuffix);
 }
 
 void release_reserve(const std::string& store, std::int64_t wanted) {
-  const std::int64_t missing = wanted - disk_of(store).free;
+  const std::int64_t missing = wanted - disk_space_of(store).free;
   if (missing > 0)
     resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
 }
@@ -100,80 +100,84 @@ void make_room_to_open(const std::string& store) {
 }
 
 DiskShare::DiskShare(std::string store)
-    : store_(std::move(store)), file_(length_of(store_)), wal_(length_of(store_ + "-wal")) {
+    : store_path_(std::move(store)), file_bytes_(length_of(store_path_)), wal_bytes_(length_of(store_path_ + "-wal")) {
   // Others resize the reserve without a lock. Space that moves between it and the disk meanwhile must not be missed.
-  const std::string reserve = store_ + kReserveSuffix;
-  const std::int64_t reserved = allocated_to(reserve);
-  const DiskSpace disk = disk_of(store_);
-  free_ = disk.free;
-  total_ = file_ + wal_ + free_ + std::max(reserved, allocated_to(reserve));
-  to_work_ = disk.to_work();
+  const std::string reserve = store_path_ + kReserveSuffix;
+  const std::int64_t reserved = allocated_bytes_of(reserve);
+  const DiskSpace disk = disk_space_of(store_path_);
+  free_bytes_ = disk.free;
+  total_bytes_ = file_bytes_ + wal_bytes_ + free_bytes_ + std::max(reserved, allocated_bytes_of(reserve));
+  working_space_bytes_ = disk.working_space_bytes();
 }
 
-std::int64_t DiskShare::headroom() const noexcept { return std::clamp(total_ / 4, to_work_, kLargestHeadroom); }
+std::int64_t DiskShare::headroom() const noexcept {
+  return std::clamp(total_bytes_ / 4, working_space_bytes_, kMaxHeadroomBytes);
+}
 
 std::int64_t DiskShare::longest_wal() const noexcept {
-  return std::max(4 * kKiB, std::min((total_ - file_) / 6, (free_ + wal_) / 2));
+  return std::max(4 * kKiB, std::min((total_bytes_ - file_bytes_) / 6, (free_bytes_ + wal_bytes_) / 2));
 }
 
 void DiskShare::release_for_wal(std::int64_t size) {
-  const std::int64_t spare = total_ - size;
-  const std::int64_t growth = std::max<std::int64_t>(0, size - file_);
-  const std::int64_t wanted = growth + std::min(spare / 3, spare - to_work_) - wal_;
-  if (wanted <= free_) return;
-  release_reserve(store_, wanted);
-  free_ = disk_of(store_).free;
+  const std::int64_t spare = total_bytes_ - size;
+  const std::int64_t file_growth_bytes = std::max<std::int64_t>(0, size - file_bytes_);
+  const std::int64_t wanted = file_growth_bytes + std::min(spare / 3, spare - working_space_bytes_) - wal_bytes_;
+  if (wanted <= free_bytes_) return;
+  release_reserve(store_path_, wanted);
+  free_bytes_ = disk_space_of(store_path_).free;
 }
 
-Reserve::Reserve(Connection& connection, const SqliteOptions& options)
+DiskReserve::DiskReserve(Connection& connection, const SqliteOptions& options)
     : connection_(connection),
       options_(options),
-      outbox_(connection.statements()),
+      statements_(connection.statements()),
       path_(connection.real_path()),
-      max_reserve_(max_reserve_bytes(options)) {}
+      max_reserve_bytes_(max_reserve_bytes(options)) {}
 
-std::int64_t Reserve::held() const { return length_of(path_ + kReserveSuffix); }
+std::int64_t DiskReserve::held() const { return length_of(path_ + kReserveSuffix); }
 
-bool Reserve::is_low() { return is_disk_low_ = max_reserve_ != 0 && disk_of(path_).free < 4 * max_reserve_; }
+bool DiskReserve::is_low() {
+  return is_disk_low_ = max_reserve_bytes_ != 0 && disk_space_of(path_).free < 4 * max_reserve_bytes_;
+}
 
-Reserve::Sizes Reserve::measure() {
-  const DiskSpace disk = disk_of(path_);
-  Sizes sizes;
-  sizes.page = outbox_.integer("PRAGMA page_size");
-  sizes.file = outbox_.integer("PRAGMA page_count") * sizes.page;
-  sizes.growth = std::max<std::int64_t>(0, sizes.file - length_of(path_));
+DiskReserve::SpaceUsage DiskReserve::measure() {
+  const DiskSpace disk = disk_space_of(path_);
+  SpaceUsage sizes;
+  sizes.page = statements_.integer("PRAGMA page_size");
+  sizes.file = statements_.integer("PRAGMA page_count") * sizes.page;
+  sizes.file_growth_bytes = std::max<std::int64_t>(0, sizes.file - length_of(path_));
   sizes.wal = length_of(path_ + "-wal");
-  sizes.usable = disk.free + held();
-  sizes.to_work = disk.to_work();
-  sizes.to_deliver = sizes.to_work;
+  sizes.usable_bytes = disk.free + held();
+  sizes.working_space_bytes = disk.working_space_bytes();
+  sizes.delivery_space_bytes = sizes.working_space_bytes;
   // A bounded store must be able to reach its bound; its delivered events are meant to make room.
   if (options_.max_bytes != 0 || (options_.max_events != 0 && !options_.table)) return sizes;
-  const std::int64_t rows = std::min(outbox_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
-  const std::int64_t unused = outbox_.integer("PRAGMA freelist_count") * sizes.page;
-  sizes.to_deliver +=
-      std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, max_reserve_);  // 1/8 is for page splits.
+  const std::int64_t rows = std::min(statements_.integer(sql::sqlite::room_to_deliver), 3 * sizes.file);
+  const std::int64_t unused = statements_.integer("PRAGMA freelist_count") * sizes.page;
+  sizes.delivery_space_bytes +=
+      std::clamp<std::int64_t>(rows + sizes.file / 8 - unused, 0, max_reserve_bytes_);  // 1/8 is for page splits.
   return sizes;
 }
 
-void Reserve::begin(bool draw) {
+void DiskReserve::begin(bool draw) {
   is_using_reserve_ = false;
   if (!is_low()) return;
   sizes_at_begin_ = measure();
   is_using_reserve_ = draw;
-  if (draw) release_space(sizes_at_begin_.wal_fits() ? sizes_at_begin_.growth : 0);
+  if (draw) release_space(sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0);
 }
 
-std::string Reserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
+std::string DiskReserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
   // A reason no longer than the owner's name, which it replaces, does not lengthen the row.
-  std::size_t end = sizes_at_begin_.room() < sizes_at_begin_.to_work ? owner.size() : kBrief;
+  std::size_t end = sizes_at_begin_.room() < sizes_at_begin_.working_space_bytes ? owner.size() : kBrief;
   if (kept.size() <= end || !may_lack_room_to_deliver()) return kept;
   while (end > 0 && (kept[end] & 0xc0) == 0x80) --end;  // Do not cut within a character.
   return kept.substr(0, end);
 }
 
-void Reserve::admit(Purpose purpose) {
+void DiskReserve::check_space_before_commit(Purpose purpose) {
   if (is_disk_low_) require_room(purpose);
   if (!is_using_reserve_) return;
   // The commit releases the lock, so all but its last pages are written before it.
@@ -182,66 +186,70 @@ void Reserve::admit(Purpose purpose) {
   reclaim_space(4 * std::max(sizes_at_begin_.page, 4 * kKiB));  // A disk allocates whole blocks.
 }
 
-void Reserve::give_up() {
+void DiskReserve::restore_before_rollback() {
   if (!is_using_reserve_) return;
   if (sqlite3_txn_state(connection_.handle(), "main") == SQLITE_TXN_WRITE) connection_.trim_wal();
   reclaim_space();
 }
 
-void Reserve::release_space(std::int64_t except) {
+void DiskReserve::release_space(std::int64_t except) {
   size_before_release_ = held();
   resize_reserve(path_, except);
 }
 
-void Reserve::reclaim_space(std::int64_t except) {
+void DiskReserve::reclaim_space(std::int64_t except) {
   // The only way to learn how much a disk has left is to allocate it.
-  const DiskSpace disk = disk_of(path_);
+  const DiskSpace disk = disk_space_of(path_);
   const std::int64_t before = held();
-  grow_reserve(path_, std::min(before + disk.free + disk.for_root, size_before_release_ + except));
+  grow_reserve(path_, std::min(before + disk.free + disk.root_only_free_bytes, size_before_release_ + except));
   resize_reserve(path_, std::max(before, held() - except));
 }
 
-void Reserve::require_room(Purpose purpose) {
-  const Sizes sizes = measure();
+void DiskReserve::require_room(Purpose purpose) {
+  const SpaceUsage sizes = measure();
   // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
   if (sizes.file <= sizes_at_begin_.file || (purpose != Purpose::append && !sizes_at_begin_.wal_fits())) return;
-  std::int64_t needed = sizes.growth;
-  if (purpose == Purpose::append) needed += sizes.to_deliver;
-  if (purpose == Purpose::change) needed += sizes.to_work / 2;
-  if (purpose == Purpose::settle) needed += sizes.to_work / 3;
+  std::int64_t needed = sizes.file_growth_bytes;
+  if (purpose == Purpose::append) needed += sizes.delivery_space_bytes;
+  if (purpose == Purpose::change) needed += sizes.working_space_bytes / 2;
+  if (purpose == Purpose::settle) needed += sizes.working_space_bytes / 3;
   if (held() >= needed || resize_reserve(path_, needed)) return;
   throw StorageError(ErrorCode::full,
                      "no room on the disk: what is left is kept for delivery and purge; nothing was written");
 }
 
-void Reserve::tend() noexcept {
-  const bool outgrown = connection_.wal_pages() > covered_wal_pages_;
-  if (max_reserve_ == 0 || (tend_call_count_++ % kTendEvery != 0 && !is_disk_low_ && !outgrown)) return;
-  if (outgrown) covered_wal_pages_ = 2 * connection_.wal_pages();
+void DiskReserve::maintain() noexcept {
+  const bool outgrown = connection_.wal_pages() > wal_pages_reserved_for_;
+  if (max_reserve_bytes_ == 0 ||
+      (maintain_call_count_++ % kTransactionsPerReserveCheck != 0 && !is_disk_low_ && !outgrown))
+    return;
+  if (outgrown) wal_pages_reserved_for_ = 2 * connection_.wal_pages();
   try {
     // Other programs on the file may run no checkpoint, and the disk may be full before ours is due.
-    if (is_low() && length_of(path_ + "-wal") > std::max(kSmallWal, disk_of(path_).free))
+    if (is_low() && length_of(path_ + "-wal") > std::max(kMinWalBytesToCheckpoint, disk_space_of(path_).free))
       try_empty_wal(std::min<Duration>(options_.busy_timeout, std::chrono::milliseconds{20}));
     refill();
   } catch (const std::exception&) {
-    tend_call_count_ = 0;  // The commit stands, and the next write meets the error.
+    maintain_call_count_ = 0;  // The commit stands, and the next write meets the error.
   }
 }
 
-void Reserve::refill() {
-  Sizes sizes = measure();
-  if (::geteuid() == 0) sizes.usable += disk_of(path_).for_root;  // The other writers may be root as well.
+void DiskReserve::refill() {
+  SpaceUsage sizes = measure();
+  if (::geteuid() == 0)
+    sizes.usable_bytes += disk_space_of(path_).root_only_free_bytes;  // The other writers may be root as well.
   const std::int64_t share =
-      is_disk_low_ ? sizes.room() / 2 + kSmallWal : kSmallestReserve + sizes.file / 2 + 2 * sizes.wal;
-  const std::int64_t wanted = (is_disk_low_ && sizes.wal_fits() ? sizes.growth : 0) +
-                              std::min(max_reserve_ - max_reserve_ / 32, std::max(share, sizes.to_deliver));
+      is_disk_low_ ? sizes.room() / 2 + kMinWalBytesToCheckpoint : kMinReserveBytes + sizes.file / 2 + 2 * sizes.wal;
+  const std::int64_t wanted =
+      (is_disk_low_ && sizes.wal_fits() ? sizes.file_growth_bytes : 0) +
+      std::min(max_reserve_bytes_ - max_reserve_bytes_ / 32, std::max(share, sizes.delivery_space_bytes));
   const std::int64_t now = held();
   const std::int64_t ample = wanted + wanted / 32;  // The margin saves a resize in each transaction.
-  if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable));
+  if (now < wanted) grow_reserve(path_, std::min(ample, sizes.usable_bytes));
   if (now > wanted + wanted / 16) resize_reserve(path_, ample);
 }
 
-bool Reserve::try_empty_wal(Duration wait_for_lock) {
+bool DiskReserve::try_empty_wal(Duration wait_for_lock) {
   bool emptied = false;
   connection_.empty_wal(
       wait_for_lock, [&] { release_space(0); },
@@ -253,7 +261,7 @@ bool Reserve::try_empty_wal(Duration wait_for_lock) {
   return emptied;
 }
 
-bool Reserve::empty_wal() {
+bool DiskReserve::empty_wal() {
   constexpr int kTries = 8;  // A short read is over by then.
   try {
     for (int tried = 1; !try_empty_wal(options_.busy_timeout / kTries); ++tried) {
@@ -264,7 +272,7 @@ bool Reserve::empty_wal() {
   } catch (const StorageError& error) {
     if (error.code() != ErrorCode::full) throw;
     throw StorageError(ErrorCode::full, "no room on the disk to move the WAL into the file: free " +
-                                            std::to_string((measure().growth + kRoomToWork) / kKiB) +
+                                            std::to_string((measure().file_growth_bytes + kWorkingSpaceBytes) / kKiB) +
                                             " KiB and try again; do not remove the WAL, it holds events");
   }
 }

@@ -32,7 +32,7 @@ class DiskShare {
 
   /// Returns what the file must leave to the WAL and the reserve.
   [[nodiscard]] std::int64_t headroom() const noexcept;
-  [[nodiscard]] std::int64_t largest_file() const noexcept { return total_ - headroom(); }
+  [[nodiscard]] std::int64_t largest_file() const noexcept { return total_bytes_ - headroom(); }
   /// Returns the length at which a checkpoint is due, so that the WAL and the file's growth both fit beside the
   /// reserve.
   [[nodiscard]] std::int64_t longest_wal() const noexcept;
@@ -41,44 +41,45 @@ class DiskShare {
   void release_for_wal(std::int64_t size);
 
  private:
-  std::string store_;
-  std::int64_t file_;
-  std::int64_t wal_;
-  std::int64_t free_{0};
-  std::int64_t total_{0};  ///< The file, the WAL, the reserve and the free space together.
-  std::int64_t to_work_{0};
+  std::string store_path_;
+  std::int64_t file_bytes_;
+  std::int64_t wal_bytes_;
+  std::int64_t free_bytes_{0};
+  std::int64_t total_bytes_{0};  ///< The file, the WAL, the reserve and the free space together.
+  std::int64_t working_space_bytes_{0};
 };
 
-/// Manages `PATH-reserve` around the write transactions of one connection: call begin(), then admit() before the commit
-/// or give_up() before a rollback, and tend() afterwards. Thread-confined. The reserve's state is on the disk, so any
-/// number of processes may have one of these. Sizes are in bytes.
-class Reserve {
+/// Manages `PATH-reserve` around the write transactions of one connection: call begin(), then
+/// check_space_before_commit() before the commit or restore_before_rollback() before a rollback, and maintain()
+/// afterwards. Thread-confined. The reserve's state is on the disk, so any number of processes may have one of these.
+/// Sizes are in bytes.
+class DiskReserve {
  public:
-  Reserve(Connection& connection, const SqliteOptions& options);
+  DiskReserve(Connection& connection, const SqliteOptions& options);
 
   /// Checks the disk, and returns whether it has so little space that each write must be checked against it.
   [[nodiscard]] bool is_low();
   /// Starts accounting for a write transaction. With `draw`, the transaction may use the reserve.
   void begin(bool draw);
   /// Call it before the commit. Throws `full` unless the next checkpoint fits beside what `purpose` must leave free.
-  void admit(Purpose purpose);
+  void check_space_before_commit(Purpose purpose);
   /// Restores the reserve. Call it before a rollback.
-  void give_up();
+  void restore_before_rollback();
   /// Brings the reserve to its proper size, if it can. Call it outside of transactions.
-  void tend() noexcept;
+  void maintain() noexcept;
   /// Checkpoints and truncates the WAL, using the reserve. Returns false if readers or writers prevent that. Throws
   /// `full`, with the missing amount, if the reserve is not enough.
   bool empty_wal();
 
   /// Returns whether, at begin(), there may have been too little space to deliver all pending events.
   [[nodiscard]] bool may_lack_room_to_deliver() const noexcept {
-    return is_disk_low_ && sizes_at_begin_.room() < sizes_at_begin_.to_deliver;
+    return is_disk_low_ && sizes_at_begin_.room() < sizes_at_begin_.delivery_space_bytes;
   }
   /// Truncates a reason to the space there was at begin(). In its row, the reason takes the place of `owner`.
   [[nodiscard]] std::string reason_to_keep(std::string_view reason, std::string_view owner = {}) const;
   /// Announces that the transaction will lengthen so many rows, each of which may split its page.
   void expect_rows(std::size_t rows) noexcept {
-    sizes_at_begin_.to_deliver += static_cast<std::int64_t>(rows) * sizes_at_begin_.page;
+    sizes_at_begin_.delivery_space_bytes += static_cast<std::int64_t>(rows) * sizes_at_begin_.page;
   }
   /// Returns how many pages the transaction may spend on work that can wait.
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
@@ -87,18 +88,20 @@ class Reserve {
   [[nodiscard]] std::int64_t held() const;
 
  private:
-  struct Sizes {
+  struct SpaceUsage {
     std::int64_t page{0};
-    std::int64_t file{0};    ///< The file's size after a checkpoint.
-    std::int64_t growth{0};  ///< The part of that size that the disk has yet to provide.
+    std::int64_t file{0};               ///< The file's size after a checkpoint.
+    std::int64_t file_growth_bytes{0};  ///< The part of that size that the disk has yet to provide.
     std::int64_t wal{0};
-    std::int64_t usable{0};   ///< The free space plus the reserve.
-    std::int64_t to_work{0};  ///< Enough for a few small transactions.
-    std::int64_t to_deliver{0};
-    [[nodiscard]] bool wal_fits() const noexcept { return growth <= usable; }
-    [[nodiscard]] std::int64_t room() const noexcept { return wal_fits() ? usable + wal - growth : usable; }
+    std::int64_t usable_bytes{0};         ///< The free space plus the reserve.
+    std::int64_t working_space_bytes{0};  ///< Enough for a few small transactions.
+    std::int64_t delivery_space_bytes{0};
+    [[nodiscard]] bool wal_fits() const noexcept { return file_growth_bytes <= usable_bytes; }
+    [[nodiscard]] std::int64_t room() const noexcept {
+      return wal_fits() ? usable_bytes + wal - file_growth_bytes : usable_bytes;
+    }
   };
-  [[nodiscard]] Sizes measure();
+  [[nodiscard]] SpaceUsage measure();
   void require_room(Purpose purpose);
   bool try_empty_wal(Duration wait_for_lock);
   void refill();
@@ -109,15 +112,15 @@ class Reserve {
 
   Connection& connection_;
   const SqliteOptions& options_;
-  Statements& outbox_;
+  Statements& statements_;
   std::string path_;
-  std::int64_t max_reserve_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
+  std::int64_t max_reserve_bytes_;  ///< The limit beyond what the checkpoint needs, or 0 if there is no reserve.
   bool is_disk_low_{false};
   bool is_using_reserve_{false};         ///< The running transaction uses the reserve.
   std::int64_t size_before_release_{0};  ///< The reserve's size before release_space().
-  Sizes sizes_at_begin_;                 ///< The sizes at begin(). They are measured only on a disk that is low.
-  std::uint64_t tend_call_count_{0};
-  int covered_wal_pages_{128};  ///< A longer WAL needs a larger reserve.
+  SpaceUsage sizes_at_begin_;            ///< The sizes at begin(). They are measured only on a disk that is low.
+  std::uint64_t maintain_call_count_{0};
+  int wal_pages_reserved_for_{128};  ///< A longer WAL needs a larger reserve.
 };
 
 }  // namespace waybill::sqlite

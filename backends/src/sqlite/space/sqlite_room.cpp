@@ -14,8 +14,8 @@ namespace waybill::sqlite {
 namespace {
 
 // These counters hold the size of the application's tables, and that of the file when they were measured.
-constexpr std::string_view kApplicationBytes = "application_bytes";
-constexpr std::string_view kMeasuredAt = "measured_at_size";
+constexpr std::string_view kApplicationBytesCounter = "application_bytes";
+constexpr std::string_view kMeasuredAtSizeCounter = "measured_at_size";
 
 constexpr std::int64_t kNoLimit = std::int64_t{1} << 60;
 
@@ -28,10 +28,10 @@ void set_counter(Statements& statements, std::string_view name, std::int64_t val
 std::optional<std::int64_t> committed_bytes_of(sqlite3* db, const TableNames& tables) {
   const std::optional<salvage::RawFile> file = salvage::RawFile::of(db);
   if (!file) return std::nullopt;
-  salvage::TreeReader reader(*file);
-  const salvage::Inspection found = salvage::inspect(*file, reader, &tables);
-  if (!found.first_damage.empty()) return std::nullopt;
-  return found.tree_pages * file->page_size();
+  salvage::BtreeReader reader(*file);
+  const salvage::PageCheckResult found = salvage::inspect(*file, reader, &tables);
+  if (!found.first_damage_description.empty()) return std::nullopt;
+  return found.btree_page_count * file->page_size();
 }
 
 }  // namespace
@@ -41,20 +41,20 @@ FileBytes file_bytes(Statements& statements) {
   return {statements.integer("PRAGMA page_count") * page, statements.integer("PRAGMA freelist_count") * page};
 }
 
-Room::Room(Statements& statements, sqlite3* db, std::uint64_t max_bytes)
+FileSizeBudget::FileSizeBudget(Statements& statements, sqlite3* db, std::uint64_t max_bytes)
     : statements_(statements),
       db_(db),
       max_bytes_(max_bytes == 0 ? kNoLimit : static_cast<std::int64_t>(std::min<std::uint64_t>(max_bytes, kNoLimit))),
       file_share_bytes_(max_bytes_ - static_cast<std::int64_t>(wal_share(static_cast<std::uint64_t>(max_bytes_)))),
       disk_budget_(sqlite3_db_filename(db, "main")) {
-  const std::int64_t recorded = counter(statements, kApplicationBytes);
+  const std::int64_t recorded = counter(statements, kApplicationBytesCounter);
   if (recorded <= file_share_bytes_ / 2) return;
   // The application may have emptied its tables since, so the record lets the file grow only a little further.
-  const std::int64_t growth = file_bytes(statements).size - counter(statements, kMeasuredAt);
+  const std::int64_t growth = file_bytes(statements).size - counter(statements, kMeasuredAtSizeCounter);
   if (growth >= 0 && growth <= max_bytes_ / 16) application_bytes_ = recorded;
 }
 
-void Room::measure() {
+void FileSizeBudget::measure() {
   namespace texts = sql::sqlite;
   Statements file(driver_of(db_));
   const TableNames own = own_tables(file.driver());
@@ -62,7 +62,7 @@ void Room::measure() {
   application_bytes_ = 0;
   if (first_integer(file.get(texts::has_other_tables).add_list(names)) == 0) return;
   const std::int64_t used = file_bytes(file).used();
-  const std::int64_t recorded = counter(statements_, kApplicationBytes);
+  const std::int64_t recorded = counter(statements_, kApplicationBytesCounter);
   if (recorded < used / 2) {
     // They may have grown a lot since, so the count ends where Waybill's tables would have been quicker to read.
     const std::int64_t page = file.integer("PRAGMA page_size");
@@ -71,33 +71,34 @@ void Room::measure() {
       return first_integer(file.get(texts::pages_of_other_tables).add_list(names).add(most));
     });
     if (pages && *pages < most) {
-      application_bytes_ = bytes_read_ = *pages * page;
+      application_bytes_ = last_measurement_bytes_read_ = *pages * page;
       return;
     }
   }
   auto own_bytes = backends::tolerating(
       {ErrorCode::schema}, [&] { return first_integer(file.get(texts::bytes_of_tables).add_list(names)); });
   if (!own_bytes) own_bytes = committed_bytes_of(db_, own);
-  bytes_read_ = own_bytes.value_or(0);
+  last_measurement_bytes_read_ = own_bytes.value_or(0);
   application_bytes_ = own_bytes ? std::max<std::int64_t>(0, used - *own_bytes) : recorded;
 }
 
-void Room::record() {
-  set_counter(statements_, kApplicationBytes, application_bytes_);
-  if (application_bytes_ > file_share_bytes_ / 2) set_counter(statements_, kMeasuredAt, file_bytes(statements_).size);
+void FileSizeBudget::record() {
+  set_counter(statements_, kApplicationBytesCounter, application_bytes_);
+  if (application_bytes_ > file_share_bytes_ / 2)
+    set_counter(statements_, kMeasuredAtSizeCounter, file_bytes(statements_).size);
 }
 
-std::int64_t Room::largest_by_limit() const noexcept {
+std::int64_t FileSizeBudget::max_size_by_limit() const noexcept {
   return std::max(file_share_bytes_, application_bytes_ + file_share_bytes_ / 2);
 }
 
-std::int64_t Room::left() const {
-  return file_bytes(statements_).room(std::min(largest_by_limit(), largest_on_disk()));
+std::int64_t FileSizeBudget::left() const {
+  return file_bytes(statements_).room(std::min(max_size_by_limit(), max_size_by_disk()));
 }
 
 // The removal must also fit into the WAL.
-std::int64_t Room::step() const noexcept {
-  return std::min({bytes_read_ / 32, max_bytes_ / 64, disk_budget_.longest_wal() / 4});
+std::int64_t FileSizeBudget::step() const noexcept {
+  return std::min({last_measurement_bytes_read_ / 32, max_bytes_ / 64, disk_budget_.longest_wal() / 4});
 }
 
 }  // namespace waybill::sqlite

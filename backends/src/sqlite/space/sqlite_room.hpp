@@ -24,27 +24,27 @@ struct FileBytes {
 [[nodiscard]] FileBytes file_bytes(Statements& statements);
 
 /// The largest sizes that the file may have during one transaction. Thread-confined. Sizes are in bytes.
-class Room {
+class FileSizeBudget {
  public:
   /// Takes the size of the application's tables from the last record(), if that is recent. `max_bytes` may be 0.
-  Room(Statements& statements, sqlite3* db, std::uint64_t max_bytes);
+  FileSizeBudget(Statements& statements, sqlite3* db, std::uint64_t max_bytes);
 
   /// Finds the true size of the application's tables. That reads their pages or Waybill's, whichever are fewer.
   void measure();
   /// Within a write transaction, after measure(): saves the result for later transactions.
   void record();
   /// Leaves the disk so much more for the WAL of this transaction.
-  void expect_wal(std::int64_t bytes) noexcept { expected_wal_bytes_ = bytes; }
+  void set_expected_wal_bytes(std::int64_t bytes) noexcept { expected_wal_bytes_ = bytes; }
 
   /// Returns the largest size that `max_bytes` allows. The application's tables count for at most half of the file's
   /// share. If they are larger, the limit grows with them, since removing events would not help.
-  [[nodiscard]] std::int64_t largest_by_limit() const noexcept;
-  [[nodiscard]] std::int64_t largest_on_disk() const noexcept {
+  [[nodiscard]] std::int64_t max_size_by_limit() const noexcept;
+  [[nodiscard]] std::int64_t max_size_by_disk() const noexcept {
     return disk_budget_.largest_file() - expected_wal_bytes_;
   }
   /// Returns how many more bytes the file can take under both `max_bytes` and the disk's limit.
   [[nodiscard]] std::int64_t left() const;
-  [[nodiscard]] std::int64_t application() const noexcept { return application_bytes_; }
+  [[nodiscard]] std::int64_t application_table_bytes() const noexcept { return application_bytes_; }
   [[nodiscard]] const DiskShare& disk() const noexcept { return disk_budget_; }
   /// Returns how much more than is needed should be freed after measure(). The next removal needs a new measurement,
   /// and this keeps their cost in proportion to what is written.
@@ -58,7 +58,7 @@ class Room {
   DiskShare disk_budget_;
   std::int64_t expected_wal_bytes_{0};
   std::int64_t application_bytes_{0};
-  std::int64_t bytes_read_{0};  ///< What measure() has cost.
+  std::int64_t last_measurement_bytes_read_{0};  ///< What measure() has cost.
 };
 
 }  // namespace waybill::sqlite

@@ -34,7 +34,7 @@ class SqliteWaitRows final : public backends::StoredWaits {
                              {{"index", index}, {"status", number}, {"end", lease ? "lock_until" : "next_retry_time"}});
   }
 
-  Statement& add_place(Statement& query, const backends::WaitIndexPosition& below) override {
+  Statement& bind_resume_position(Statement& query, const backends::WaitIndexPosition& below) override {
     return query.add(below.end, below.id);
   }
 

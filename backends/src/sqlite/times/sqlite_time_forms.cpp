@@ -22,61 +22,64 @@ using backends::TimeZone;
 
 constexpr std::int64_t kMicrosPerDay = 86'400'000'000;
 constexpr double kJulianDayOf1970 = 2440587.5;
-constexpr double kEndOfJulianDays = 5373484.5;           // Julian days end in the year 10000.
-constexpr std::int64_t kEndOfSeconds = 100'000'000'000;  // Seconds end in the year 5138, which is 1973 in milliseconds.
-constexpr std::int64_t kEndOfMillis = 100'000'000'000'000;      // These are the same years, one unit further.
-constexpr std::int64_t kEndOfMicros = 253'402'300'800'000'000;  // Microseconds end in the year 10000.
-constexpr std::int64_t kTicksTo1970 = 621'355'968'000'000'000;  // .NET counts 100 ns from the year 1.
+constexpr double kJulianDaysLimit = 5373484.5;  // Julian days end in the year 10000.
+constexpr std::int64_t kEpochSecondsLimit =
+    100'000'000'000;  // Seconds end in the year 5138, which is 1973 in milliseconds.
+constexpr std::int64_t kEpochMillisLimit = 100'000'000'000'000;       // These are the same years, one unit further.
+constexpr std::int64_t kEpochMicrosLimit = 253'402'300'800'000'000;   // Microseconds end in the year 10000.
+constexpr std::int64_t kDotNetTicksAt1970 = 621'355'968'000'000'000;  // .NET counts 100 ns from the year 1.
 // Ticks end in the year 2100, which is 1990 in nanoseconds.
-constexpr std::int64_t kEndOfTicks = 662'380'416'000'000'000;
-constexpr std::int64_t kSmallestUsableSample = 100'000'000;  // Less means "none", or comes from an unset clock.
+constexpr std::int64_t kDotNetTicksLimit = 662'380'416'000'000'000;
+constexpr std::int64_t kMinEpochCountForSample = 100'000'000;  // Less means "none", or comes from an unset clock.
 
 /// The format in which a value stores its time.
-struct TimeForm {
+struct TimeFormat {
   enum class Unit { text, julian_days, seconds, millis, micros, nanos, ticks };
   Unit unit{Unit::text};
-  bool real{false};
+  bool is_floating_point{false};
   bool is_usable_sample{true};  ///< The value can serve as a sample of its column's format.
   // The rest applies to texts.
-  char date_mark{'-'};
+  char date_separator{'-'};
   char separator{' '};
   std::size_t decimals{3};
   bool has_offset{false};
   Duration offset{};
-  std::string_view zone_words{};  ///< The text after the time of day that names its zone.
+  std::string_view zone_suffix{};  ///< The text after the time of day that names its zone.
 };
 
 struct ParsedTime {
   Timestamp time;
-  TimeForm form;
+  TimeFormat form;
 };
 
-ParsedTime time_of_count(std::int64_t count) {
-  using Unit = TimeForm::Unit;
+ParsedTime time_from_epoch_count(std::int64_t count) {
+  using Unit = TimeFormat::Unit;
   const auto below = [&](std::int64_t end) { return count < end && count > -end; };
   const auto in = [&](Unit unit, std::int64_t micros) {
-    return ParsedTime{Timestamp{Duration{micros}}, {.unit = unit, .is_usable_sample = count >= kSmallestUsableSample}};
+    return ParsedTime{Timestamp{Duration{micros}},
+                      {.unit = unit, .is_usable_sample = count >= kMinEpochCountForSample}};
   };
-  if (below(kEndOfSeconds)) return in(Unit::seconds, count * 1'000'000);
-  if (below(kEndOfMillis)) return in(Unit::millis, count * 1000);
-  if (below(kEndOfMicros)) return in(Unit::micros, count);
-  if (count >= kTicksTo1970 && count < kEndOfTicks) return in(Unit::ticks, (count - kTicksTo1970) / 10);
+  if (below(kEpochSecondsLimit)) return in(Unit::seconds, count * 1'000'000);
+  if (below(kEpochMillisLimit)) return in(Unit::millis, count * 1000);
+  if (below(kEpochMicrosLimit)) return in(Unit::micros, count);
+  if (count >= kDotNetTicksAt1970 && count < kDotNetTicksLimit)
+    return in(Unit::ticks, (count - kDotNetTicksAt1970) / 10);
   return in(Unit::nanos, count / 1000);
 }
 
 std::optional<ParsedTime> time_of_real(double value) {
   if (!(std::abs(value) < 9e18)) return std::nullopt;
-  if (value >= 1 && value < kEndOfJulianDays) {  // They are exact to the millisecond.
+  if (value >= 1 && value < kJulianDaysLimit) {  // They are exact to the millisecond.
     const std::chrono::milliseconds since{static_cast<std::int64_t>((value - kJulianDayOf1970) * 86'400'000.0 + 0.5)};
-    return ParsedTime{Timestamp{since}, {.unit = TimeForm::Unit::julian_days, .real = true}};
+    return ParsedTime{Timestamp{since}, {.unit = TimeFormat::Unit::julian_days, .is_floating_point = true}};
   }
   const auto whole = static_cast<std::int64_t>(value);
-  ParsedTime read = time_of_count(whole);
-  const double unit = read.form.unit == TimeForm::Unit::seconds  ? 1e6
-                      : read.form.unit == TimeForm::Unit::millis ? 1e3
-                                                                 : 0;
+  ParsedTime read = time_from_epoch_count(whole);
+  const double unit = read.form.unit == TimeFormat::Unit::seconds  ? 1e6
+                      : read.form.unit == TimeFormat::Unit::millis ? 1e3
+                                                                   : 0;
   read.time += Duration{static_cast<std::int64_t>((value - static_cast<double>(whole)) * unit + 0.5)};
-  read.form.real = true;
+  read.form.is_floating_point = true;
   return read;
 }
 
@@ -87,15 +90,15 @@ std::optional<int> month_named(std::string_view name) {
 }
 
 /// Reads `2026-01-02`, `2026/01/02`, JavaScript's `Fri Jan 02 2026` or HTTP's `Fri, 02 Jan 2026`.
-std::optional<Day> read_date(TextCursor& text, TimeForm& form) {
+std::optional<Day> read_date(TextCursor& text, TimeFormat& form) {
   std::optional<int> year;
   std::optional<int> month;
   std::optional<int> day;
   if (text.letters().empty()) {
     year = text.number(4, 4);
-    if (text.rest().starts_with('/')) form.date_mark = '/';
-    if (text.skip({&form.date_mark, 1})) month = text.number(1, 2);
-    if (text.skip({&form.date_mark, 1})) day = text.number(1, 2);
+    if (text.rest().starts_with('/')) form.date_separator = '/';
+    if (text.skip({&form.date_separator, 1})) month = text.number(1, 2);
+    if (text.skip({&form.date_separator, 1})) day = text.number(1, 2);
   } else {
     if (text.skip(", ")) day = text.number(1, 2);
     if (text.skip(" ")) month = month_named(text.letters());
@@ -109,7 +112,7 @@ std::optional<Day> read_date(TextCursor& text, TimeForm& form) {
 }
 
 /// Reads `15:04`, `15:04:05` or `15:04:05.999999999`.
-std::optional<Duration> read_time_of_day(TextCursor& text, TimeForm& form) {
+std::optional<Duration> read_time_of_day(TextCursor& text, TimeFormat& form) {
   constexpr int kMissing = 99;
   const int hour = text.number(1, 2).value_or(kMissing);
   const int minute = text.skip(":") ? text.number(2, 2).value_or(kMissing) : kMissing;
@@ -123,8 +126,8 @@ std::optional<Duration> read_time_of_day(TextCursor& text, TimeForm& form) {
 
 /// Reads `Z`, ` UTC`, `+08:00`, Go's ` +0800 CST m=+0.1`, Java's `+08:00[Asia/Shanghai]`, JavaScript's ` GMT+0800
 /// (CST)`, or nothing. An abbreviation alone is refused as ambiguous: CST is in China, too.
-bool read_zone_words(TextCursor& text, TimeForm& form) {
-  form.zone_words = text.rest().substr(0, text.rest().find(" m="));
+bool read_zone_suffix(TextCursor& text, TimeFormat& form) {
+  form.zone_suffix = text.rest().substr(0, text.rest().find(" m="));
   while (text.skip(" ")) continue;
   const bool utc = text.skip("Z") || text.skip("z") || text.skip("UTC") || text.skip("GMT");
   const std::optional<Duration> offset = text.offset();
@@ -145,7 +148,7 @@ std::optional<ParsedTime> time_of_text(std::string_view whole, const TimeZone& z
     read.form.separator = text.rest().front();
     const bool parted = text.skip(" ") || text.skip("T") || text.skip("t");
     const std::optional<Duration> of_day = parted ? read_time_of_day(text, read.form) : std::nullopt;
-    if (!of_day || !read_zone_words(text, read.form)) return std::nullopt;
+    if (!of_day || !read_zone_suffix(text, read.form)) return std::nullopt;
     read.time += *of_day;
   }
   read.time = read.form.has_offset ? read.time - read.form.offset : zone.to_utc(read.time);
@@ -158,14 +161,14 @@ std::optional<ParsedTime> time_of_digits(sqlite3_value* value, std::string_view 
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
   if (error != std::errc{}) return std::nullopt;
   TextCursor rest(text.substr(static_cast<std::size_t>(end - text.data())));
-  if (rest.done()) return time_of_count(count);
+  if (rest.done()) return time_from_epoch_count(count);
   const bool is_real = rest.skip(".") && !rest.digits().empty() && rest.done();
   return is_real ? time_of_real(sqlite3_value_double(value)) : std::nullopt;
 }
 
 std::optional<ParsedTime> time_of_value(sqlite3_value* value, const TimeZone& zone) {
   const int type = sqlite3_value_type(value);
-  if (type == SQLITE_INTEGER) return time_of_count(sqlite3_value_int64(value));
+  if (type == SQLITE_INTEGER) return time_from_epoch_count(sqlite3_value_int64(value));
   if (type == SQLITE_FLOAT) return time_of_real(sqlite3_value_double(value));
   const auto* bytes = reinterpret_cast<const char*>(sqlite3_value_text(value));
   if (bytes == nullptr) return std::nullopt;
@@ -174,28 +177,28 @@ std::optional<ParsedTime> time_of_value(sqlite3_value* value, const TimeZone& zo
   return read ? read : time_of_digits(value, text);
 }
 
-std::string time_as_text(Timestamp time, const TimeForm& form, const TimeZone& zone) {
+std::string time_as_text(Timestamp time, const TimeFormat& form, const TimeZone& zone) {
   std::string text = format_time(form.has_offset ? time + form.offset : zone.to_local(time));
-  text[4] = text[7] = form.date_mark;
+  text[4] = text[7] = form.date_separator;
   text[10] = form.separator;
   text.pop_back();
   text.resize(form.decimals == 0 ? 19 : 20 + form.decimals, '0');
-  return text.append(form.zone_words);
+  return text.append(form.zone_suffix);
 }
 
-void set_numeric_time_result(sqlite3_context* call, Timestamp time, const TimeForm& form) {
-  using Unit = TimeForm::Unit;
+void set_numeric_time_result(sqlite3_context* call, Timestamp time, const TimeFormat& form) {
+  using Unit = TimeFormat::Unit;
   const std::int64_t micros = time.time_since_epoch().count();
   if (form.unit == Unit::julian_days)
     return sqlite3_result_double(call, static_cast<double>(micros) / kMicrosPerDay + kJulianDayOf1970);
-  if (form.real && (form.unit == Unit::seconds || form.unit == Unit::millis))
+  if (form.is_floating_point && (form.unit == Unit::seconds || form.unit == Unit::millis))
     return sqlite3_result_double(call, static_cast<double>(micros) / (form.unit == Unit::seconds ? 1e6 : 1e3));
   std::int64_t count = micros;
   if (form.unit == Unit::millis) count = micros / 1000;
   if (form.unit == Unit::nanos && micros < INT64_MAX / 1000 && micros > 0) count = micros * 1000;
-  if (form.unit == Unit::ticks) count = micros * 10 + kTicksTo1970;
+  if (form.unit == Unit::ticks) count = micros * 10 + kDotNetTicksAt1970;
   // The magnitude tells the unit, so a time around 1970, from an unset clock, must be written in seconds.
-  if (form.unit == Unit::seconds || time_of_count(count).form.unit != form.unit)
+  if (form.unit == Unit::seconds || time_from_epoch_count(count).form.unit != form.unit)
     count = std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
   sqlite3_result_int64(call, count);
 }
@@ -223,15 +226,15 @@ void sql_waybill_time_like(sqlite3_context* call, int count, sqlite3_value** val
   if (count < 3 || sqlite3_value_type(values[0]) == SQLITE_NULL) return;
   const TimeZone& zone = zone_of_call(call, values[1]);
   const Timestamp time{
-      Duration{std::clamp<std::int64_t>(sqlite3_value_int64(values[0]), -kEndOfMicros, kEndOfMicros - 1)}};
-  TimeForm form{.unit = sqlite3_value_int(values[2]) != 0 ? TimeForm::Unit::micros : TimeForm::Unit::text};
+      Duration{std::clamp<std::int64_t>(sqlite3_value_int64(values[0]), -kEpochMicrosLimit, kEpochMicrosLimit - 1)}};
+  TimeFormat form{.unit = sqlite3_value_int(values[2]) != 0 ? TimeFormat::Unit::micros : TimeFormat::Unit::text};
   for (int sample = 3; sample < count; ++sample) {
     const std::optional<ParsedTime> read = time_of_value(values[sample], zone);
     if (!read || !read->form.is_usable_sample) continue;
     form = read->form;
     break;
   }
-  if (form.unit != TimeForm::Unit::text) return set_numeric_time_result(call, time, form);
+  if (form.unit != TimeFormat::Unit::text) return set_numeric_time_result(call, time, form);
   const std::string text = time_as_text(time, form, zone);
   sqlite3_result_text64(call, text.data(), text.size(), SQLITE_TRANSIENT, SQLITE_UTF8);
 }
@@ -260,7 +263,7 @@ void add_time_functions(sqlite3* db) {
 }
 
 backends::Driver with_writers_zone(backends::Driver driver, std::string_view zone) {
-  driver.own_zone = driver.writers_zone = TimeZone::named(zone);
+  driver.event_tables_zone = driver.writers_zone = TimeZone::named(zone);
   return driver;
 }
 

@@ -15,15 +15,15 @@ namespace waybill::sqlite {
 namespace {
 
 // The seconds from 2001 to 2103. Times beyond them, such as the largest number for "never", stay as they are.
-constexpr std::int64_t kFirstSecond = 1'000'000'000;
-constexpr std::int64_t kLastSecond = 4'200'000'000;
+constexpr std::int64_t kMinPlausibleEpochSeconds = 1'000'000'000;
+constexpr std::int64_t kMaxPlausibleEpochSeconds = 4'200'000'000;
 constexpr std::int64_t kNanosPerSecond = 1'000'000'000;
 
 /// Returns the time that the number means in another unit, or nullopt if its magnitude fits none.
-std::optional<Timestamp> in_other_unit(Timestamp written) {
+std::optional<Timestamp> reinterpret_by_magnitude(Timestamp written) {
   const std::int64_t count = written.time_since_epoch().count();
   const auto counts = [&](std::int64_t per_second) {
-    return count >= kFirstSecond * per_second && count <= kLastSecond * per_second;
+    return count >= kMinPlausibleEpochSeconds * per_second && count <= kMaxPlausibleEpochSeconds * per_second;
   };
   if (counts(1)) return Timestamp{std::chrono::seconds{count}};
   if (counts(1000)) return Timestamp{std::chrono::milliseconds{count}};
@@ -31,7 +31,7 @@ std::optional<Timestamp> in_other_unit(Timestamp written) {
   return std::nullopt;
 }
 
-bool could_be_from_a_set_clock(Timestamp time) { return time >= kEarliestSetClock; }
+bool is_plausible_wall_clock_time(Timestamp time) { return time >= kEarliestSetClock; }
 
 Event read_times(const Statement& row) {
   Event event;
@@ -49,14 +49,14 @@ class SqliteStoreTimes final : public backends::StoreTimes {
   explicit SqliteStoreTimes(Store& store) : store_(store), counts_only_(store.table().traits().archive) {}
 
   std::string place() const override { return store_.options().path + " " + (model() ? model()->table : ""); }
-  bool counts_only() const override { return counts_only_; }
+  bool has_only_epoch_times() const override { return counts_only_; }
 
-  bool is_zone_told() const override {
-    return !counts_only() && backends::is_zone_told(store_.rows().driver(), *model());
+  bool is_zone_configured() const override {
+    return !has_only_epoch_times() && backends::is_zone_configured(store_.rows().driver(), *model());
   }
 
   Offsets offsets() override {
-    const auto zone = counts_only() ? nullptr : configured_zone(store_.rows().driver(), *model());
+    const auto zone = has_only_epoch_times() ? nullptr : configured_zone(store_.rows().driver(), *model());
     return {zone ? zone->offset_at(store_.now()) : Duration{0}, std::nullopt, zone != nullptr};
   }
 
@@ -100,24 +100,25 @@ class SqliteStoreTimes final : public backends::StoreTimes {
 }  // namespace
 
 bool put_in_units(Event& event, Timestamp now) {
-  if (!could_be_from_a_set_clock(now)) return false;
+  if (!is_plausible_wall_clock_time(now)) return false;
   const bool untouched = event.publish_status == Status::pending && !event.last_publish_time;
-  const bool clock_was_set = untouched && could_be_from_a_set_clock(event.update_time);
+  const bool clock_was_set = untouched && is_plausible_wall_clock_time(event.update_time);
   bool changed = false;
   // Without other evidence only a recent time is corrected: a device writes the same in three seconds of its uptime.
   for (Timestamp* time : {&event.create_time, &event.update_time}) {
-    const std::optional<Timestamp> meant = in_other_unit(*time);
+    const std::optional<Timestamp> meant = reinterpret_by_magnitude(*time);
     if (!meant || *meant > now + std::chrono::days{1}) continue;
-    if (!clock_was_set && !could_be_from_a_set_clock(*time) && *meant < now - std::chrono::days{30}) continue;
+    if (!clock_was_set && !is_plausible_wall_clock_time(*time) && *meant < now - std::chrono::days{30}) continue;
     *time = *meant;
     changed = true;
   }
   // A release restores the event's earlier due time, which may date from before the clock was set.
   const bool is_writers = !event.last_publish_time || (event.publish_status == Status::failed &&
-                                                       could_be_from_a_set_clock(*event.last_publish_time));
-  const std::optional<Timestamp> due = event.next_retry_time ? in_other_unit(*event.next_retry_time) : std::nullopt;
-  if (!due || !is_writers || !could_be_from_a_set_clock(event.create_time) ||
-      !could_be_from_a_set_clock(event.update_time))
+                                                       is_plausible_wall_clock_time(*event.last_publish_time));
+  const std::optional<Timestamp> due =
+      event.next_retry_time ? reinterpret_by_magnitude(*event.next_retry_time) : std::nullopt;
+  if (!due || !is_writers || !is_plausible_wall_clock_time(event.create_time) ||
+      !is_plausible_wall_clock_time(event.update_time))
     return changed;
   event.next_retry_time = due;
   return true;
@@ -130,11 +131,11 @@ void write_times(Statements& statements, const Event& event) {
 }
 
 bool put_due_times_in_units(Statements& statements, Timestamp now) {
-  if (!could_be_from_a_set_clock(now)) return false;
+  if (!is_plausible_wall_clock_time(now)) return false;
   const std::int64_t second = now.time_since_epoch() / std::chrono::seconds{1};
   Statement& query = statements.get(sql::sqlite::due_in_other_units);
-  query.add(second, kLastSecond, second * 1000, kLastSecond * 1000);
-  query.add(kFirstSecond * kNanosPerSecond, kLastSecond * kNanosPerSecond);
+  query.add(second, kMaxPlausibleEpochSeconds, second * 1000, kMaxPlausibleEpochSeconds * 1000);
+  query.add(kMinPlausibleEpochSeconds * kNanosPerSecond, kMaxPlausibleEpochSeconds * kNanosPerSecond);
   std::vector<Event> events = rows_of(query, read_times);
   for (Event& event : events)
     if (put_in_units(event, now)) write_times(statements, event);

@@ -52,16 +52,16 @@ class BackgroundMaintenance {
 
   const Store store_;
   const LogSink log_;
-  const MaintenanceOptions own_;
-  const std::vector<std::string> named_;
-  const bool spares_flash_;
+  const MaintenanceOptions process_options_;
+  const std::vector<std::string> explicit_option_names_;
+  const bool avoids_idle_writes_;
   JanitorOptions options_;
   const bool draining_;
   std::shared_ptr<SideConnection> connection_;
   std::optional<Janitor> janitor_;
-  std::string complaint_;  ///< The error message of the last pass.
+  std::string last_error_message_;  ///< The error message of the last pass.
   StopFlag stop_;
-  PeriodicTask passes_;
+  PeriodicTask periodic_pass_task_;
 };
 
 }  // namespace waybill

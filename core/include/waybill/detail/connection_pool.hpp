@@ -39,7 +39,7 @@ class ConnectionPool {
  private:
   std::mutex mutex_;
   std::vector<std::weak_ptr<void>> connections_;
-  std::size_t opened_{0};
+  std::size_t repositories_opened_{0};
 };
 
 }  // namespace waybill::detail

@@ -33,9 +33,10 @@ class ExternalSort {
   static std::optional<Entry> take_smallest(Runs& runs);
 
   std::vector<Entry> buffer_;
-  std::size_t bytes_{0};
-  std::vector<Runs> levels_;  ///< A full level is merged into one run of the next, which keeps the open files few.
-  std::optional<Runs> reading_;
+  std::size_t buffered_bytes_{0};
+  std::vector<Runs>
+      runs_by_merge_level_;  ///< A full level is merged into one run of the next, which keeps the open files few.
+  std::optional<Runs> runs_being_read_;
 };
 
 }  // namespace waybill::detail

@@ -23,15 +23,15 @@ class StepDetector {
   /// Without a `steady` time, a step forward looks like elapsed time.
   [[nodiscard]] ClockReading read(Timestamp now, std::optional<Duration> steady) noexcept;
   /// Call it when the leases are corrected for the last reading. Until then each reading shows the same step.
-  void accept() noexcept { accepted_ = last_; }
+  void accept() noexcept { accepted_reading_ = last_reading_; }
 
  private:
   struct Pair {
     Timestamp now;
     Duration steady;
   };
-  std::optional<Pair> last_;
-  std::optional<Pair> accepted_;
+  std::optional<Pair> last_reading_;
+  std::optional<Pair> accepted_reading_;
 };
 
 /// The period for which a lease holds. It is stored together with a fencing token, which shuts out a former holder.

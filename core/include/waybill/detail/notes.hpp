@@ -111,10 +111,10 @@ inline constexpr Note<std::string> kZmqEpochs{"zmq epochs "};
 inline constexpr Note<std::string> kServedTable{"table of "};
 /// + TABLE. Its filters with their delivery tables, by `init`. Lost: filters fall back to one shared state.
 inline constexpr Note<std::string> kFilters{"filters of "};
-/// + a hash of the delivery table. The highest registered row (KeyReuse), by relays; sql/ spells this name too. Lost: a
-/// key that is used again may repeat an event number.
+/// + a hash of the delivery table. The highest registered row (KeyReuseDetector), by relays; sql/ spells this name too.
+/// Lost: a key that is used again may repeat an event number.
 inline constexpr Note<std::string> kKeys{"keys "};
-/// + the same hash. The ranges of keys that were used again (KeyReuse). Lost: their events get plain numbers.
+/// + the same hash. The ranges of keys that were used again (KeyReuseDetector). Lost: their events get plain numbers.
 inline constexpr Note<std::string> kGenerations{"generations "};
 /// "waybill", by the `init` that made the job queue. Lost: after a tool has altered it, it counts as the user's table.
 inline constexpr Note<std::string> kMaker{"maker of biz_message_event"};
@@ -136,7 +136,8 @@ inline constexpr std::string_view kHours = "hours ";
 inline constexpr Note<std::string> kUpkeep{"upkeep "};
 /// JSON with the time, the error and the retention of the last pass of maintenance that failed, by that pass.
 inline constexpr std::string_view kFailedPass = "failed maintenance";
-/// + "purge" or "archive". Ranges of keys with the time of their oldest finished event (DueRows), by maintenance.
+/// + "purge" or "archive". Ranges of keys with the time of their oldest finished event (RemovableRowFinder), by
+/// maintenance.
 inline constexpr Note<std::string> kDueRanges{"due for "};
 /// The counts of events by blocks of ids (CountBlocks), by maintenance.
 inline constexpr Note<std::string> kCountBlocks{"count blocks"};

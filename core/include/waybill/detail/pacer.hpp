@@ -29,12 +29,12 @@ class TypicalCost {
  public:
   /// Returns the shortest of the last three durations, this one included.
   [[nodiscard]] Duration add(Duration took) noexcept {
-    last_ = {last_[1], last_[2], took};
-    return *std::min_element(last_.begin(), last_.end());
+    last_durations_ = {last_durations_[1], last_durations_[2], took};
+    return *std::min_element(last_durations_.begin(), last_durations_.end());
   }
 
  private:
-  std::array<Duration, 3> last_{Duration::max(), Duration::max(), Duration::max()};
+  std::array<Duration, 3> last_durations_{Duration::max(), Duration::max(), Duration::max()};
 };
 
 /// Reads the time since some moment, which never goes back.
@@ -52,28 +52,28 @@ class Pacer {
 
   [[nodiscard]] Duration left() const {
     const Duration time = stopwatch_();
-    return time < due_ ? due_ - time : Duration{0};
+    return time < next_due_at_ ? next_due_at_ - time : Duration{0};
   }
   [[nodiscard]] bool is_due() const { return left() == Duration{0}; }
   /// Returns whether the longest pause has passed, after which work that yields to other work should wait no more.
-  [[nodiscard]] bool is_overdue() const { return stopwatch_() - begun_ >= pacing_.longest && is_due(); }
+  [[nodiscard]] bool is_overdue() const { return stopwatch_() - work_began_at_ >= pacing_.longest && is_due(); }
 
-  void begin() { begun_ = stopwatch_(); }
+  void begin() { work_began_at_ = stopwatch_(); }
   /// Starts the pause for the work since begin().
   void end() { end(pacing_); }
   void end(const Pacing& pacing) {
     const Duration ended = stopwatch_();
-    due_ = ended + pacing.pause_after(ended - begun_);
+    next_due_at_ = ended + pacing.pause_after(ended - work_began_at_);
   }
-  void pause_for(Duration length) { due_ = stopwatch_() + length; }
-  void make_due() noexcept { due_ = Duration::min(); }
+  void pause_for(Duration length) { next_due_at_ = stopwatch_() + length; }
+  void make_due() noexcept { next_due_at_ = Duration::min(); }
   [[nodiscard]] const Pacing& pacing() const noexcept { return pacing_; }
 
  private:
   Pacing pacing_;
   Stopwatch stopwatch_;
-  Duration begun_{stopwatch_()};
-  Duration due_{Duration::min()};
+  Duration work_began_at_{stopwatch_()};
+  Duration next_due_at_{Duration::min()};
 };
 
 }  // namespace waybill

@@ -25,11 +25,11 @@ class Backoff {
   static constexpr Duration kFirst = std::chrono::milliseconds{100};
   static constexpr Duration kLongest = std::chrono::seconds{5};
 
-  [[nodiscard]] Duration next() noexcept { return std::exchange(wait_, std::min(2 * wait_, kLongest)); }
-  void reset() noexcept { wait_ = kFirst; }
+  [[nodiscard]] Duration next() noexcept { return std::exchange(next_wait_, std::min(2 * next_wait_, kLongest)); }
+  void reset() noexcept { next_wait_ = kFirst; }
 
  private:
-  Duration wait_{kFirst};
+  Duration next_wait_{kFirst};
 };
 
 /// A flag that can be set once. Setting it wakes all threads in sleep(), and makes later calls return at once.
@@ -80,17 +80,19 @@ class ThrottledTask {
   explicit ThrottledTask(Pacing pacing) : pacer_(pacing, steady_time) {}
   explicit ThrottledTask(Duration pause) : ThrottledTask(Pacing{0, pause, pause}) {}
 
-  void want() noexcept { wanted_ = true; }
+  void want() noexcept { is_requested_ = true; }
   void want_in(Duration time);
   /// Returns the time until it is due, or nullopt when it is not wanted.
-  [[nodiscard]] std::optional<Duration> wait() const { return wanted_ ? std::optional(pacer_.left()) : std::nullopt; }
+  [[nodiscard]] std::optional<Duration> wait() const {
+    return is_requested_ ? std::optional(pacer_.left()) : std::nullopt;
+  }
   /// Work that throws stays wanted.
   void run_if_due(const std::function<void()>& work);
 
  private:
   Pacer pacer_;
-  TypicalCost cost_;
-  bool wanted_{true};
+  TypicalCost typical_run_time_;
+  bool is_requested_{true};
 };
 
 }  // namespace waybill

@@ -65,11 +65,11 @@ class RouteSampler final : public ITelemetry {
   [[nodiscard]] std::map<std::string, std::uint64_t> expired();
 
  private:
-  ITelemetry& next_;
-  std::map<std::string, std::string, std::less<>> patterns_;  ///< The key is the route's name.
+  ITelemetry& next_telemetry_;
+  std::map<std::string, std::string, std::less<>> pattern_by_route_name_;  ///< The key is the route's name.
   std::mutex mutex_;
   RouteSamples samples_;
-  std::map<std::string, std::uint64_t> expired_;
+  std::map<std::string, std::uint64_t> expired_by_route_;
 };
 
 }  // namespace waybill

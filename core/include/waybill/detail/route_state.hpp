@@ -35,7 +35,7 @@ struct RouteState {
   std::string rate{};
   /// So many events have expired by its max_age. save_routes() takes the number to add to the saved one.
   std::uint64_t expired{0};
-  bool hands_over{false};  ///< Its URL is kHandoverUrl, which a label would hide.
+  bool is_subscriptions_route{false};  ///< Its URL is kHandoverUrl, which a label would hide.
 
   /// Returns the route's label, or else its URL without secrets.
   [[nodiscard]] std::string target() const;

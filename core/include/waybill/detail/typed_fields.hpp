@@ -88,7 +88,7 @@ concept AggregateOf = std::is_aggregate_v<T> && requires { T{Members{}...}; };
 // clang-format on
 
 template <class T, std::size_t... kAt>
-constexpr bool takes_members(std::index_sequence<kAt...> /*places*/) {
+constexpr bool is_initializable_from_n(std::index_sequence<kAt...> /*places*/) {
   return AggregateOf<T, decltype(static_cast<void>(kAt), AnyMember<T>{})...>;
 }
 
@@ -97,7 +97,7 @@ constexpr bool takes_members(std::index_sequence<kAt...> /*places*/) {
 /// GCC gives the warning at the last token that it has read, and drops it if that is from a macro of a system header.
 /// So the macro initialises this from an expression that ends with the program's own name of the struct, and needs no
 /// object: the address of a local class's `operator T`.
-template <class T, std::size_t kListed, bool = takes_members<T>(std::make_index_sequence<kListed + 1>{})>
+template <class T, std::size_t kListed, bool = is_initializable_from_n<T>(std::make_index_sequence<kListed + 1>{})>
 struct MemberCheck {
   template <class Any>
   constexpr MemberCheck(Any /*unused*/) {}

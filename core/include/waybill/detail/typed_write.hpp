@@ -52,7 +52,7 @@ template <Time T>
 /// NLOHMANN_JSON_SERIALIZE_ENUM writes every value that it does not list as the first one. An enum with only a
 /// to_json() of its own is not judged.
 template <class Enum>
-[[nodiscard]] bool is_misread(const Json& json, Enum value) try {
+[[nodiscard]] bool enum_fails_round_trip(const Json& json, Enum value) try {
   return !json.is_number() && json.get<Enum>() != value;
 } catch (const std::exception&) {
   return false;
@@ -60,12 +60,12 @@ template <class Enum>
 
 /// Uses the type's own to_json().
 template <class T>
-[[nodiscard]] std::string write_other(const T& value, const Path& path) {
+[[nodiscard]] std::string write_with_own_to_json(const T& value, const Path& path) {
   static_assert(HasToJson<T>, "a field's type needs WAYBILL_FIELDS, or a to_json()");
   Json json;
   if constexpr (HasToJson<T>) json = value;
   if constexpr (std::is_enum_v<T>)
-    if (is_misread(json, value)) path.fail("is no value of its enum");
+    if (enum_fails_round_trip(json, value)) path.fail("is no value of its enum");
   return write_json(json, path);
 }
 
@@ -110,7 +110,7 @@ template <class T>
   } else if constexpr (Length<T>) {
     return typed::write(value.count(), path);
   } else {
-    return write_other(value, path);
+    return write_with_own_to_json(value, path);
   }
 }
 

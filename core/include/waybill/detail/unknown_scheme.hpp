@@ -20,7 +20,7 @@ class UnknownScheme : public ConfigError {
 };
 
 /// Returns the error with `prefix` before its text. An UnknownScheme stays one.
-[[nodiscard]] inline std::exception_ptr prefixed(const std::string& prefix, const ConfigError& error) {
+[[nodiscard]] inline std::exception_ptr with_message_prefix(const std::string& prefix, const ConfigError& error) {
   if (const auto* unknown = dynamic_cast<const UnknownScheme*>(&error))
     return std::make_exception_ptr(UnknownScheme(unknown->scheme(), prefix + error.what()));
   return std::make_exception_ptr(ConfigError(prefix + error.what()));

@@ -13,10 +13,10 @@ namespace waybill::bench {
 namespace {
 
 /// A relay with the preset marks so many rows at a time, and maintenance deletes as many.
-constexpr std::uint64_t kRowsOfStep = 1000;
+constexpr std::uint64_t kRowsPerStep = 1000;
 
 /// The samples have nothing that would need escaping.
-std::string insert_of(std::span<const NewEvent> events) {
+std::string insert_sql_for(std::span<const NewEvent> events) {
   std::string sql =
       "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
       "publish_channel, topic, event_payload) VALUES ";
@@ -32,21 +32,22 @@ std::string insert_of(std::span<const NewEvent> events) {
 }
 
 /// Reads the columns of the next rows behind the id `last`, which it moves on. Returns the condition that selects them.
-std::string read_next_rows(const Server::Session& sql, const std::string& columns, std::string& last) {
+std::string read_next_rows(const DatabaseServer::Session& sql, const std::string& columns, std::string& last) {
   const std::string behind = " WHERE id > " + last;
   const auto rows = sql("SELECT " + columns + " FROM biz_outbox_event" + behind + " ORDER BY id LIMIT " +
-                        std::to_string(kRowsOfStep));
-  if (rows.size() != kRowsOfStep) throw std::runtime_error("the bare loop has run out of rows");
+                        std::to_string(kRowsPerStep));
+  if (rows.size() != kRowsPerStep) throw std::runtime_error("the bare loop has run out of rows");
   last = rows.back().front();
   return behind + " AND id <= " + last;
 }
 
 }  // namespace
 
-double run_bare_loop(const Server& server, const Server::File& file, Samples& samples, std::uint64_t events) {
-  const std::uint64_t steps = events / kRowsOfStep;
-  const Server::Session writer = server.connect(file);
-  const Server::Session deleter = server.connect(file);
+double run_plain_sql_baseline(const DatabaseServer& server, const DatabaseServer::File& file, EventGenerator& samples,
+                              std::uint64_t events) {
+  const std::uint64_t steps = events / kRowsPerStep;
+  const DatabaseServer::Session writer = server.connect(file);
+  const DatabaseServer::Session deleter = server.connect(file);
   std::string marked = writer("SELECT MAX(id) FROM biz_outbox_event").front().front();
   const auto begun = std::chrono::steady_clock::now();
   std::future<void> deleting = std::async(std::launch::async, [&] {
@@ -56,14 +57,15 @@ double run_bare_loop(const Server& server, const Server::File& file, Samples& sa
   });
   for (std::uint64_t step = 0; step < steps; ++step) {
     check_interrupt();
-    for (std::uint64_t done = 0; done < kRowsOfStep; done += kBatch) writer(insert_of(samples.many(kBatch)));
+    for (std::uint64_t done = 0; done < kRowsPerStep; done += kClaimBatchSize)
+      writer(insert_sql_for(samples.many(kClaimBatchSize)));
     writer(
         "UPDATE biz_outbox_event SET publish_status = 2, published_time = CURRENT_TIMESTAMP(6), update_time = "
         "CURRENT_TIMESTAMP(6), version = version + 1" +
         read_next_rows(writer, "*", marked));
   }
   deleting.get();
-  return static_cast<double>(steps * kRowsOfStep) / seconds_since(begun);
+  return static_cast<double>(steps * kRowsPerStep) / seconds_since(begun);
 }
 
 }  // namespace waybill::bench

@@ -10,7 +10,7 @@ namespace waybill::bench {
 /// Inserts `events` rows, reads them and marks them as delivered, while a second connection deletes as many of the
 /// oldest rows. It takes no locks, keeps no order, counts nothing, and never rests. Returns the events per second.
 /// Throws std::runtime_error.
-[[nodiscard]] double run_bare_loop(const Server& server, const Server::File& file, Samples& samples,
-                                   std::uint64_t events);
+[[nodiscard]] double run_plain_sql_baseline(const DatabaseServer& server, const DatabaseServer::File& file,
+                                            EventGenerator& samples, std::uint64_t events);
 
 }  // namespace waybill::bench

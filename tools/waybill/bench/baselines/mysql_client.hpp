@@ -22,7 +22,7 @@ class MysqlClient {
   void run(const std::string& sql) { static_cast<void>(query(sql)); }
   /// Returns the text as an escaped SQL literal.
   [[nodiscard]] std::string quoted(const std::string& text);
-  [[nodiscard]] std::uint64_t changed() const noexcept { return mysql_affected_rows(handle_.get()); }
+  [[nodiscard]] std::uint64_t affected_rows() const noexcept { return mysql_affected_rows(handle_.get()); }
 
  private:
   struct Close {

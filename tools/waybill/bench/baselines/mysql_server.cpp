@@ -15,7 +15,7 @@
 namespace waybill::bench {
 namespace {
 
-class MysqlServer final : public Server {
+class MysqlServer final : public DatabaseServer {
  public:
   explicit MysqlServer(Url url) : url_(std::move(url)) {}
   ~MysqlServer() override { drop_all(); }
@@ -24,26 +24,26 @@ class MysqlServer final : public Server {
 
   [[nodiscard]] std::string scheme() const override { return "mysql"; }
 
-  [[nodiscard]] std::vector<Condition> conditions() const override {
-    const auto row = admin().query("SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin").front();
+  [[nodiscard]] std::vector<RunCondition> conditions() const override {
+    const auto row = admin_connection().query("SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin").front();
     return {{"server", row[0]},
             {"flush", "innodb_flush_log_at_trx_commit=" + row[1] + ", log_bin=" + row[2]},
             {"indexes", mysql_options(url_, {}).full_indexes ? "full, and lean with a preset" : "lean"}};
   }
 
-  [[nodiscard]] double cycle_goal() const override {
+  [[nodiscard]] double cycle_speedup_goal() const override {
     if (mysql_options(url_, {}).full_indexes) return 1.2;
     return is_mariadb() ? 2.0 : 1.5;
   }
 
   [[nodiscard]] Url url_of(const File& file) const override {
     Url url = url_;
-    url.path = "/" + name_of(file);
+    url.path = "/" + database_name_of(file);
     return url;
   }
 
   void create_baseline(const File& file) const override { NaiveMysqlLoop::create(url_of(file)); }
-  [[nodiscard]] std::unique_ptr<Loop> open_baseline(const File& file) const override {
+  [[nodiscard]] std::unique_ptr<OutboxLoop> open_baseline(const File& file) const override {
     return std::make_unique<NaiveMysqlLoop>(url_of(file));
   }
 
@@ -55,15 +55,15 @@ class MysqlServer final : public Server {
     };
     const auto start = std::chrono::steady_clock::now();
     for (auto before = dirty_pages(); seconds_since(start) < 60;) {
-      pause_for(std::chrono::seconds{2});
+      interruptible_sleep(std::chrono::seconds{2});
       const auto after = dirty_pages();
       if (after + 100 > before) break;
       before = after;
     }
   }
 
-  [[nodiscard]] std::optional<double> cpu_at_rest(const File& file) const override {
-    const MysqlClient::Row server = admin().query("SELECT @@hostname, @@pid_file").front();
+  [[nodiscard]] std::optional<double> cpu_seconds_after_flush(const File& file) const override {
+    const MysqlClient::Row server = admin_connection().query("SELECT @@hostname, @@pid_file").front();
     std::array<char, 256> host{};
     if (::gethostname(host.data(), host.size() - 1) != 0 || server[0] != host.data()) return std::nullopt;
     // The number in the file may be that of another process here, if the server runs in a container.
@@ -85,7 +85,7 @@ class MysqlServer final : public Server {
 
   [[nodiscard]] std::uint64_t deadlocks(const File& /*file*/) const override {
     const auto rows =
-        admin().query("SELECT count FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
+        admin_connection().query("SELECT count FROM information_schema.innodb_metrics WHERE name = 'lock_deadlocks'");
     return rows.empty() ? 0 : std::stoull(rows.front().front());
   }
 
@@ -95,16 +95,18 @@ class MysqlServer final : public Server {
   }
 
  private:
-  void create_named(const std::string& name) const override {
+  void create_database(const std::string& name) const override {
     MysqlOptions server = mysql_options(url_, {});
     server.database.clear();
     mysql::require_writable(server);
-    admin().run("CREATE DATABASE " + name + " CHARACTER SET utf8mb4");
+    admin_connection().run("CREATE DATABASE " + name + " CHARACTER SET utf8mb4");
   }
-  void drop_named(const std::string& name) const override { admin().run("DROP DATABASE IF EXISTS " + name); }
-  [[nodiscard]] std::string json_object() const override { return "JSON_OBJECT"; }
+  void drop_database(const std::string& name) const override {
+    admin_connection().run("DROP DATABASE IF EXISTS " + name);
+  }
+  [[nodiscard]] std::string json_object_function() const override { return "JSON_OBJECT"; }
 
-  void load(const File& file, const std::vector<std::string>& inserts) const override {
+  void run_inserts_and_analyze(const File& file, const std::vector<std::string>& inserts) const override {
     MysqlClient client(url_of(file));
     client.run(is_mariadb() ? "SET max_recursive_iterations = 1000000" : "SET cte_max_recursion_depth = 1000000");
     for (const std::string& insert : inserts) {
@@ -114,14 +116,14 @@ class MysqlServer final : public Server {
     client.run("ANALYZE TABLE biz_outbox_event");
   }
 
-  [[nodiscard]] MysqlClient admin() const {
+  [[nodiscard]] MysqlClient admin_connection() const {
     Url url = url_;
     url.path.clear();
     return MysqlClient(url);
   }
 
   [[nodiscard]] bool is_mariadb() const {
-    return admin().query("SELECT VERSION()").front().front().find("MariaDB") != std::string::npos;
+    return admin_connection().query("SELECT VERSION()").front().front().find("MariaDB") != std::string::npos;
   }
 
   Url url_;
@@ -129,6 +131,6 @@ class MysqlServer final : public Server {
 
 }  // namespace
 
-std::shared_ptr<Server> mysql_server(const Url& url) { return std::make_shared<MysqlServer>(url); }
+std::shared_ptr<DatabaseServer> mysql_server(const Url& url) { return std::make_shared<MysqlServer>(url); }
 
 }  // namespace waybill::bench

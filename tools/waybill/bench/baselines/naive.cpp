@@ -45,7 +45,7 @@ CREATE INDEX idx_pending ON biz_outbox_event (next_retry_time) WHERE publish_sta
 CREATE INDEX idx_aggregate ON biz_outbox_event (aggregate_type, aggregate_id);
 )sql";
 
-constexpr const char* kInsert = R"sql(
+constexpr const char* kInsertSql = R"sql(
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_version, event_source,
     publish_channel, topic, routing_key, event_payload, event_headers, trace_id, remark, max_retry_count,
     next_retry_time, create_time, update_time)
@@ -53,7 +53,7 @@ VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?
 )sql";
 
 // The order by next_retry_time, id is that of the index, so the inner SELECT stops after ?4 entries.
-constexpr const char* kClaim = R"sql(
+constexpr const char* kClaimSql = R"sql(
 UPDATE biz_outbox_event
 SET publish_status = 1, locked_by = ?1, lock_until = ?2, last_publish_time = ?3, update_time = ?3, version = version + 1
 WHERE id IN (SELECT id FROM biz_outbox_event AS e
@@ -63,28 +63,28 @@ RETURNING id, version, event_version, retry_count, max_retry_count, create_time,
     event_type, event_source, publish_channel, topic, routing_key, event_payload, event_headers, trace_id
 )sql";
 
-constexpr const char* kHeadsOnly = R"sql(
+constexpr const char* kFirstOfAggregateCondition = R"sql(
 AND NOT EXISTS (SELECT 1 FROM biz_outbox_event AS p
                 WHERE p.aggregate_type = e.aggregate_type AND p.aggregate_id = e.aggregate_id AND p.id < e.id
                   AND p.publish_status NOT IN (2, 4) AND p.deleted = 0)
 )sql";
 
-constexpr const char* kSettle = R"sql(
+constexpr const char* kMarkDeliveredSql = R"sql(
 UPDATE biz_outbox_event
 SET publish_status = 2, published_time = ?1, update_time = ?1, fail_reason = NULL, locked_by = NULL, lock_until = NULL
 WHERE id = ?2 AND version = ?3 AND publish_status = 1
 )sql";
 
-constexpr const char* kOwner = "bench";
+constexpr const char* kLeaseOwner = "bench";
 constexpr std::int64_t kLeaseMicroseconds = 30'000'000;
-constexpr int kBusyMilliseconds = 10'000;
+constexpr int kBusyTimeoutMs = 10'000;
 /// The size matches kCachePages in sqlite_connection.cpp.
 constexpr int kCacheKiB = 16384;
 
 std::string claim_sql(bool ordered) {
-  std::string sql = kClaim;
+  std::string sql = kClaimSql;
   const std::string mark = "%ORDERED%";
-  return sql.replace(sql.find(mark), mark.size(), ordered ? kHeadsOnly : "");
+  return sql.replace(sql.find(mark), mark.size(), ordered ? kFirstOfAggregateCondition : "");
 }
 
 void bind(sqlite3_stmt* statement, int index, const std::optional<std::string>& text) {
@@ -116,14 +116,14 @@ void NaiveLoop::create(const std::filesystem::path& file) {
 
 NaiveLoop::NaiveLoop(const std::filesystem::path& file, const NaiveOptions& options) : database_(open_database(file)) {
   sqlite3* database = database_.get();
-  sqlite3_busy_timeout(database, kBusyMilliseconds);
+  sqlite3_busy_timeout(database, kBusyTimeoutMs);
   execute(database, options.full_sync ? "PRAGMA synchronous=FULL" : "PRAGMA synchronous=NORMAL");
   execute(database, "PRAGMA cache_size=-" + std::to_string(kCacheKiB));
   begin_ = prepare(database, "BEGIN IMMEDIATE");
   commit_ = prepare(database, "COMMIT");
-  insert_ = prepare(database, kInsert);
+  insert_ = prepare(database, kInsertSql);
   claim_ = prepare(database, claim_sql(options.ordered));
-  settle_ = prepare(database, kSettle);
+  settle_ = prepare(database, kMarkDeliveredSql);
 }
 
 void NaiveLoop::run(const Statement& statement) {
@@ -165,7 +165,7 @@ std::vector<NaiveEvent> NaiveLoop::claim(std::size_t limit) {
   run(begin_);
   const std::int64_t now = now_microseconds();
   sqlite3_stmt* row = claim_.get();
-  bench::bind(row, 1, std::string_view(kOwner));
+  bench::bind(row, 1, std::string_view(kLeaseOwner));
   bench::bind(row, 2, now + kLeaseMicroseconds);
   bench::bind(row, 3, now);
   bench::bind(row, 4, static_cast<std::int64_t>(limit));

@@ -39,7 +39,7 @@ struct NaiveEvent {
   std::string trace_id;
 };
 
-class NaiveLoop final : public Loop {
+class NaiveLoop final : public OutboxLoop {
  public:
   NaiveLoop(const std::filesystem::path& file, const NaiveOptions& options);
   static void create(const std::filesystem::path& file);

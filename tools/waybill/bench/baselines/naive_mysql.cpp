@@ -25,7 +25,7 @@ constexpr const char* kMysqlClaim =
     "WHERE deleted = 0 AND publish_status = 0 AND next_retry_time IS NULL "
     "ORDER BY retry_count, id LIMIT ";
 
-std::string or_null(MysqlClient& client, const std::optional<std::string>& text) {
+std::string quoted_or_null(MysqlClient& client, const std::optional<std::string>& text) {
   return text ? client.quoted(*text) : "NULL";
 }
 
@@ -46,10 +46,10 @@ void NaiveMysqlLoop::append(std::span<const NewEvent> events) {
     for (const std::string* text : {&event.event_no, &event.aggregate_type, &event.aggregate_id, &event.event_type})
       sql += client_.quoted(*text) + ",";
     sql += std::to_string(event.event_version) + "," + client_.quoted(event.event_source) + "," +
-           client_.quoted(event.publish_channel) + "," + or_null(client_, event.topic) + "," +
-           or_null(client_, event.routing_key) + "," + client_.quoted(event.event_payload) + "," +
-           or_null(client_, event.event_headers) + "," + or_null(client_, event.trace_id) + "," +
-           or_null(client_, event.remark) + "," + std::to_string(event.max_retry_count) + ",NOW(6),NOW(6))";
+           client_.quoted(event.publish_channel) + "," + quoted_or_null(client_, event.topic) + "," +
+           quoted_or_null(client_, event.routing_key) + "," + client_.quoted(event.event_payload) + "," +
+           quoted_or_null(client_, event.event_headers) + "," + quoted_or_null(client_, event.trace_id) + "," +
+           quoted_or_null(client_, event.remark) + "," + std::to_string(event.max_retry_count) + ",NOW(6),NOW(6))";
   }
   client_.run("START TRANSACTION");
   client_.run(sql);
@@ -76,7 +76,7 @@ std::size_t NaiveMysqlLoop::relay(std::size_t limit) {
         "NULL, "
         "lock_until = NULL, update_time = NOW(6) WHERE id = " +
         row.front() + " AND publish_status = 1 AND locked_by = 'bench'");
-    if (client_.changed() != 1) throw std::runtime_error("the hand-written loop lost a claim");
+    if (client_.affected_rows() != 1) throw std::runtime_error("the hand-written loop lost a claim");
   }
   client_.run("COMMIT");
   return rows.size();

@@ -8,7 +8,7 @@
 
 namespace waybill::bench {
 
-class NaiveMysqlLoop final : public Loop {
+class NaiveMysqlLoop final : public OutboxLoop {
  public:
   explicit NaiveMysqlLoop(const Url& database) : client_(database) {}
   static void create(const Url& database);

@@ -24,14 +24,14 @@ class PostgresClient {
       throw std::runtime_error(std::string("connect: ") + PQerrorMessage(handle_.get()));
     PQsetNoticeProcessor(
         handle_.get(), [](void* /*data*/, const char* /*notice*/) {}, nullptr);
-    if (!options.schema.empty()) prefix_ = "SET LOCAL search_path = " + quoted(options.schema) + "; ";
+    if (!options.schema.empty()) set_search_path_sql_ = "SET LOCAL search_path = " + quoted(options.schema) + "; ";
   }
 
   /// Runs statements in the URL's schema, as one transaction. It sets nothing for the session, which a pooler would
   /// hand on to the user's application.
   std::vector<Row> query(const std::string& sql) {
-    const std::unique_ptr<PGresult, decltype(&PQclear)> result(PQexec(handle_.get(), (prefix_ + sql).c_str()),
-                                                               &PQclear);
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result(
+        PQexec(handle_.get(), (set_search_path_sql_ + sql).c_str()), &PQclear);
     const ExecStatusType status = PQresultStatus(result.get());
     if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)
       throw std::runtime_error(sql.substr(0, 60) + "…: " + PQerrorMessage(handle_.get()));
@@ -56,7 +56,7 @@ class PostgresClient {
 
  private:
   std::unique_ptr<PGconn, decltype(&PQfinish)> handle_;
-  std::string prefix_;
+  std::string set_search_path_sql_;
 };
 
 }  // namespace waybill::bench

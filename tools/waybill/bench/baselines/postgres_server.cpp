@@ -21,7 +21,7 @@ constexpr const char* kCreatePlainTable =
 
 /// A competent hand-written loop with the customary indexes. It inserts, claims with SKIP LOCKED and settles a batch
 /// with one statement each.
-class NaivePostgresLoop final : public Loop {
+class NaivePostgresLoop final : public OutboxLoop {
  public:
   explicit NaivePostgresLoop(const Url& url) : client_(url) {}
 
@@ -65,27 +65,27 @@ class NaivePostgresLoop final : public Loop {
 };
 
 /// Returns the fields of /proc/PID/stat from the third on, or none if there is no such process.
-std::vector<std::string> process_fields(const std::string& pid) {
+std::vector<std::string> proc_stat_fields(const std::string& pid) {
   const std::string line = first_line("/proc/" + pid + "/stat");
   std::istringstream words(line.substr(line.rfind(')') + 1));
   return {std::istream_iterator<std::string>(words), {}};
 }
 
 /// Returns the CPU seconds of a process and of its children, running or ended.
-double family_cpu_seconds(const std::string& parent) {
+double process_tree_cpu_seconds(const std::string& parent) {
   constexpr std::size_t kParent = 1;
   constexpr std::size_t kFirstTime = 11;  // These are utime, stime, cutime and cstime.
   double ticks = 0;
   for (const auto& entry : std::filesystem::directory_iterator("/proc")) {
     const std::string pid = entry.path().filename();
-    const std::vector<std::string> fields = process_fields(pid);
+    const std::vector<std::string> fields = proc_stat_fields(pid);
     if (fields.size() < kFirstTime + 4 || (pid != parent && fields[kParent] != parent)) continue;
     for (std::size_t at = kFirstTime; at < kFirstTime + 4; ++at) ticks += std::stod(fields[at]);
   }
   return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
 }
 
-class PostgresServer final : public Server {
+class PostgresServer final : public DatabaseServer {
  public:
   explicit PostgresServer(Url url) : url_(std::move(url)) {
     // A table of the user's could be named with its schema, and must never be measured on.
@@ -97,7 +97,7 @@ class PostgresServer final : public Server {
 
   [[nodiscard]] std::string scheme() const override { return "postgres"; }
 
-  [[nodiscard]] std::vector<Condition> conditions() const override {
+  [[nodiscard]] std::vector<RunCondition> conditions() const override {
     PostgresClient client(url_);
     const auto setting = [&](const std::string& name) { return client.query("SHOW " + name).front().front(); };
     return {{"server", "PostgreSQL " + setting("server_version")},
@@ -105,14 +105,16 @@ class PostgresServer final : public Server {
             {"indexes", postgres_options(url_, {}).full_indexes ? "full, and lean with a preset" : "lean"}};
   }
 
-  [[nodiscard]] double cycle_goal() const override { return 1.1; }
-  [[nodiscard]] Url url_of(const File& file) const override { return with_option(url_, "schema", name_of(file)); }
+  [[nodiscard]] double cycle_speedup_goal() const override { return 1.1; }
+  [[nodiscard]] Url url_of(const File& file) const override {
+    return with_option(url_, "schema", database_name_of(file));
+  }
 
   void create_baseline(const File& file) const override {
     static_cast<void>(init_store(url_of(file).to_string()));
     PostgresClient(url_of(file)).run(kCreatePlainTable);
   }
-  [[nodiscard]] std::unique_ptr<Loop> open_baseline(const File& file) const override {
+  [[nodiscard]] std::unique_ptr<OutboxLoop> open_baseline(const File& file) const override {
     return std::make_unique<NaivePostgresLoop>(url_of(file));
   }
 
@@ -120,20 +122,20 @@ class PostgresServer final : public Server {
   void rest(const File& file) const override {
     Url url = url_;
     std::erase_if(url.query, [](const auto& option) { return option.first == "schema"; });
-    PostgresClient(url).run("VACUUM " + name_of(file) + ".biz_outbox_event");
+    PostgresClient(url).run("VACUUM " + database_name_of(file) + ".biz_outbox_event");
   }
 
-  [[nodiscard]] std::optional<double> cpu_at_rest(const File& file) const override {
+  [[nodiscard]] std::optional<double> cpu_seconds_after_flush(const File& file) const override {
     PostgresClient client(url_);
     const PostgresClient::Row own = client.query("SELECT pg_backend_pid(), inet_client_port()").front();
     // The number may be that of another process here. The server's own shows this connection's port in its title.
     const std::string title = first_line("/proc/" + own[0] + "/cmdline");
     const std::string peer = own[1].empty() ? "[local]" : "(" + own[1] + ")";
-    const std::vector<std::string> fields = process_fields(own[0]);
+    const std::vector<std::string> fields = proc_stat_fields(own[0]);
     if (!title.starts_with("postgres") || title.find(peer) == std::string::npos || fields.size() < 2)
       return std::nullopt;
     rest(file);
-    return family_cpu_seconds(fields[1]);
+    return process_tree_cpu_seconds(fields[1]);
   }
 
   [[nodiscard]] std::shared_ptr<void> hold_snapshot(const File& file) const override {
@@ -155,13 +157,13 @@ class PostgresServer final : public Server {
   }
 
  private:
-  void create_named(const std::string& name) const override { PostgresClient(url_).run("CREATE SCHEMA " + name); }
-  void drop_named(const std::string& name) const override {
+  void create_database(const std::string& name) const override { PostgresClient(url_).run("CREATE SCHEMA " + name); }
+  void drop_database(const std::string& name) const override {
     PostgresClient(url_).run("DROP SCHEMA IF EXISTS " + name + " CASCADE");
   }
-  [[nodiscard]] std::string json_object() const override { return "json_build_object"; }
+  [[nodiscard]] std::string json_object_function() const override { return "json_build_object"; }
 
-  void load(const File& file, const std::vector<std::string>& inserts) const override {
+  void run_inserts_and_analyze(const File& file, const std::vector<std::string>& inserts) const override {
     PostgresClient client(url_of(file));
     for (const std::string& insert : inserts) {
       check_interrupt();
@@ -175,6 +177,6 @@ class PostgresServer final : public Server {
 
 }  // namespace
 
-std::shared_ptr<Server> postgres_server(const Url& url) { return std::make_shared<PostgresServer>(url); }
+std::shared_ptr<DatabaseServer> postgres_server(const Url& url) { return std::make_shared<PostgresServer>(url); }
 
 }  // namespace waybill::bench

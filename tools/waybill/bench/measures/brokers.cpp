@@ -13,15 +13,17 @@
 namespace waybill::bench {
 namespace {
 
-constexpr std::size_t kBrokerBatch = 1000;
+constexpr std::size_t kBrokerBatchSize = 1000;
 
-Url with_window(const Url& url, std::size_t window) { return with_option(url, "in_flight", std::to_string(window)); }
+Url with_in_flight_limit(const Url& url, std::size_t window) {
+  return with_option(url, "in_flight", std::to_string(window));
+}
 
 /// Sends prepared messages through the client alone, and times it from connecting to the last confirmation.
 double bare_client_rate(const Url& url, std::size_t count) {
   const brokers::Broker& broker = brokers::broker_of(url);
   // The event numbers must differ from those of earlier runs, or NATS would drop the messages.
-  Samples samples{static_cast<std::uint64_t>(SystemClock{}.now().time_since_epoch().count())};
+  EventGenerator samples{static_cast<std::uint64_t>(SystemClock{}.now().time_since_epoch().count())};
   const std::vector<Event> events = samples.claimed(count);
   const std::vector<brokers::Message> messages = brokers::messages_of(broker, url, events);
   brokers::Settings settings = brokers::settings_of(broker, brokers::Role::producer, url);
@@ -48,10 +50,10 @@ std::filesystem::path store_with_backlog(Context& context, std::size_t count) {
   return file;
 }
 
-double store_alone_rate(Context& context, std::size_t count) {
+double rate_without_transport(Context& context, std::size_t count) {
   const std::filesystem::path file = store_with_backlog(context, count);
   const auto start = std::chrono::steady_clock::now();
-  for (OurLoop loop(context.store.open(file)); loop.relay(kBrokerBatch) > 0;) check_interrupt();
+  for (WaybillLoop loop(context.store.open(file)); loop.relay(kBrokerBatchSize) > 0;) check_interrupt();
   const double rate = static_cast<double>(count) / seconds_since(start);
   context.store.remove(file);
   return rate;
@@ -74,8 +76,8 @@ ProgramRun relay_to_broker(Context& context, const Url& url, std::size_t window,
   const std::filesystem::path file = store_with_backlog(context, count);
   const std::filesystem::path errors = context.workspace.folder() / "broker-errors.txt";
   ProgramRun run = run_program({context.program(), "relay", "--store", context.store.url_of(file), "--to",
-                                with_window(url, window / workers).to_string(), "--drain", "--quiet", "--batch",
-                                std::to_string(kBrokerBatch), "--workers", std::to_string(workers)},
+                                with_in_flight_limit(url, window / workers).to_string(), "--drain", "--quiet",
+                                "--batch", std::to_string(kBrokerBatchSize), "--workers", std::to_string(workers)},
                                context.workspace.folder() / "broker-out.txt", errors);
   if (context.store.open(file)->stats({}).of(Status::succeeded) != count)
     throw std::runtime_error("waybill relay did not deliver every event: " + first_line(errors));
@@ -85,10 +87,10 @@ ProgramRun relay_to_broker(Context& context, const Url& url, std::size_t window,
 }
 
 /// Returns the relay's peak memory in MB.
-double measure_window(Context& context, const Url& url, std::size_t window, double store_rate) {
+double measure_in_flight_limit(Context& context, const Url& url, std::size_t window, double store_rate) {
   const std::string title = std::string{brokers::broker_of(url).name} + ", " + std::to_string(window) + " in flight";
   context.progress(title);
-  const Url bare_url = with_window(url, window);
+  const Url bare_url = with_in_flight_limit(url, window);
   // This run also warms up the broker.
   const double guess = std::min(store_rate, bare_client_rate(bare_url, window == 1 ? 300 : 5000));
   const auto count = static_cast<std::size_t>(std::clamp(guess * (context.options.quick ? 1 : 2), 200.0, 100'000.0));
@@ -117,10 +119,10 @@ void measure_brokers(Context& context) {
   if (context.options.brokers.empty()) throw ConfigError("measure 'brokers' needs --broker URL");
   for (const std::string& text : context.options.brokers) {
     const Url url = Url::parse(text);
-    const double store_rate = store_alone_rate(context, context.options.quick ? 30'000 : 100'000);
+    const double store_rate = rate_without_transport(context, context.options.quick ? 30'000 : 100'000);
     double megabytes = 0;
     for (const std::size_t window : std::array<std::size_t, 3>{1, 100, 1000})
-      megabytes = std::max(megabytes, measure_window(context, url, window, store_rate));
+      megabytes = std::max(megabytes, measure_in_flight_limit(context, url, window, store_rate));
     const std::string broker{brokers::broker_of(url).name};
     context.add({"brokers", "its peak memory (RSS) with " + broker, "MB", megabytes, below(100)});
   }

@@ -12,12 +12,12 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr std::size_t kHeadBatch = 1000;
+constexpr std::size_t kFixtureBatchSize = 1000;
 
 struct ClaimTimes {
   std::vector<double> milliseconds;
-  std::size_t empty_with_more{0};     ///< The empty claims with `more` set before the first event.
-  std::optional<double> first_event;  ///< The milliseconds of all claims up to the first event.
+  std::size_t empty_claims_at_start{0};        ///< The empty claims with `more` set before the first event.
+  std::optional<double> ms_until_first_event;  ///< The milliseconds of all claims up to the first event.
   std::size_t events{0};
 };
 
@@ -30,11 +30,11 @@ void time_waybill_claims(IEventRepository& repository, const ClaimRequest& reque
     const ClaimResult claimed = repository.claim(request);
     times.milliseconds.push_back(1e3 * seconds_since(start));
     times.events += claimed.events.size();
-    if (!times.first_event) {
-      if (claimed.events.empty() && claimed.more) ++times.empty_with_more;
+    if (!times.ms_until_first_event) {
+      if (claimed.events.empty() && claimed.more) ++times.empty_claims_at_start;
       double sum = 0;
       for (const double one : times.milliseconds) sum += one;
-      if (!claimed.events.empty()) times.first_event = sum;
+      if (!claimed.events.empty()) times.ms_until_first_event = sum;
     }
     static_cast<void>(repository.settle(delivered(claimed.events)));
     if (claimed.events.empty() && !claimed.more) return;
@@ -45,17 +45,19 @@ void time_baseline_claims(NaiveLoop& loop, std::size_t claims, ClaimTimes& times
   for (std::size_t i = 0; i < claims; ++i) {
     check_interrupt();
     const auto start = steady_clock::now();
-    const std::vector<NaiveEvent> claimed = loop.claim(kBatch);
+    const std::vector<NaiveEvent> claimed = loop.claim(kClaimBatchSize);
     times.milliseconds.push_back(1e3 * seconds_since(start));
     times.events += claimed.size();
     if (!claimed.empty()) loop.settle(claimed);
   }
 }
 
-OurStore without_sync(const OurStore& store) { return OurStore(with_option(store.url(), "synchronous", "normal")); }
+BenchStoreFactory without_sync(const BenchStoreFactory& store) {
+  return BenchStoreFactory(with_option(store.url(), "synchronous", "normal"));
+}
 
-void add_claim_line(Context& context, const OurStore& store, bool full_sync, std::optional<Goal> goal) {
-  const History& files = *context.history;
+void report_claim_latency(Context& context, const BenchStoreFactory& store, bool full_sync, std::optional<Goal> goal) {
+  const ComparedStoreFiles& files = *context.history;
   ClaimTimes ours;
   ClaimTimes naive;
   std::vector<double> ratios;
@@ -65,7 +67,7 @@ void add_claim_line(Context& context, const OurStore& store, bool full_sync, std
     context.progress("claims: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
     ClaimTimes ours_round;
     ClaimTimes naive_round;
-    time_waybill_claims(*repository, claim_request(kBatch), context.sizes.claims, ours_round);
+    time_waybill_claims(*repository, claim_request(kClaimBatchSize), context.sizes.claims, ours_round);
     time_baseline_claims(loop, context.sizes.claims, naive_round);
     ratios.push_back(median(naive_round.milliseconds) / median(ours_round.milliseconds));
     ours.milliseconds.insert(ours.milliseconds.end(), ours_round.milliseconds.begin(), ours_round.milliseconds.end());
@@ -75,12 +77,12 @@ void add_claim_line(Context& context, const OurStore& store, bool full_sync, std
   const char* title = full_sync ? "claim 100 in a crowd, p50" : "the same, synchronous=normal";
   Measurement& line = context.add({"claim", title, "ms", median(ours.milliseconds), goal});
   line.other = median(naive.milliseconds);
-  line.ratio = spread_of(ratios);
+  line.ratio = median_and_range_of(ratios);
   line.note = percentiles_note(ours.milliseconds) + "; naive " + percentiles_note(naive.milliseconds);
   line.details = {{"ours_max_ms", largest(ours.milliseconds)}, {"naive_max_ms", largest(naive.milliseconds)}};
 }
 
-void append_all(IEventRepository& repository, std::vector<NewEvent>& batch) {
+void flush_batch(IEventRepository& repository, std::vector<NewEvent>& batch) {
   if (batch.empty()) return;
   static_cast<void>(repository.append(batch));
   batch.clear();
@@ -88,15 +90,15 @@ void append_all(IEventRepository& repository, std::vector<NewEvent>& batch) {
 }
 
 /// Gives each blocked aggregate a first event that has failed. Half are dead, and half are retried in an hour.
-void make_blocked_heads(Context& context, IEventRepository& repository) {
+void create_blocking_failed_events(Context& context, IEventRepository& repository) {
   std::vector<NewEvent> batch;
   for (std::size_t i = 0; i < context.sizes.blocked; ++i) {
-    batch.push_back(context.samples.of_aggregate("blocked-" + std::to_string(i)));
-    if (batch.size() == kHeadBatch) append_all(repository, batch);
+    batch.push_back(context.samples.next_event_of_aggregate("blocked-" + std::to_string(i)));
+    if (batch.size() == kFixtureBatchSize) flush_batch(repository, batch);
   }
-  append_all(repository, batch);
+  flush_batch(repository, batch);
   for (;;) {
-    const ClaimResult claimed = repository.claim(claim_request(kHeadBatch));
+    const ClaimResult claimed = repository.claim(claim_request(kFixtureBatchSize));
     if (claimed.events.empty()) return;
     std::vector<Settlement> outcomes = delivered(claimed.events);
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
@@ -109,35 +111,35 @@ void make_blocked_heads(Context& context, IEventRepository& repository) {
 }
 
 /// Fills the store through its API, in a realistic order: first events fail, their followers arrive, then others.
-void build_ordered(Context& context, const std::filesystem::path& file) {
+void fill_with_blocked_aggregates(Context& context, const std::filesystem::path& file) {
   // Durability does not matter while building: the file is closed, so checkpointed, before it is measured.
   const auto repository = without_sync(context.store).open(file);
-  make_blocked_heads(context, *repository);
+  create_blocking_failed_events(context, *repository);
   std::vector<NewEvent> batch;
   for (std::size_t turn = 0; turn < context.sizes.followers; ++turn) {
     context.progress("ordered claim: appending followers, turn " + std::to_string(turn + 1) + " of " +
                      std::to_string(context.sizes.followers));
     for (std::size_t i = 0; i < context.sizes.blocked; ++i) {
-      batch.push_back(context.samples.of_aggregate("blocked-" + std::to_string(i)));
-      if (batch.size() == kHeadBatch) append_all(*repository, batch);
+      batch.push_back(context.samples.next_event_of_aggregate("blocked-" + std::to_string(i)));
+      if (batch.size() == kFixtureBatchSize) flush_batch(*repository, batch);
     }
   }
-  for (std::size_t i = 0; i < context.sizes.healthy; ++i) {
+  for (std::size_t i = 0; i < context.sizes.unblocked_events; ++i) {
     batch.push_back(context.samples.one());
-    if (batch.size() == kHeadBatch) append_all(*repository, batch);
+    if (batch.size() == kFixtureBatchSize) flush_batch(*repository, batch);
   }
-  append_all(*repository, batch);
+  flush_batch(*repository, batch);
 }
 
 ClaimTimes time_baseline_ordered_claims(Context& context) {
   context.progress("ordered claim: the hand-written loop");
-  const std::filesystem::path file = context.workspace.fresh("ordered-naive");
+  const std::filesystem::path file = context.workspace.unique_path("ordered-naive");
   NaiveLoop::create(file);
-  const Sizes& sizes = context.sizes;
+  const WorkloadSizes& sizes = context.sizes;
   const std::uint64_t followers = sizes.blocked * sizes.followers;
-  fill(file, {RowKind::heads, 1, sizes.blocked, sizes.blocked});
+  fill(file, {RowKind::blocking_dead, 1, sizes.blocked, sizes.blocked});
   fill(file, {RowKind::followers, 1 + sizes.blocked, followers, sizes.blocked});
-  fill(file, {RowKind::pending, 1 + sizes.blocked + followers, sizes.healthy});
+  fill(file, {RowKind::pending, 1 + sizes.blocked + followers, sizes.unblocked_events});
   ClaimTimes times;
   {
     NaiveLoop loop(file, {context.full_sync, true});
@@ -153,12 +155,13 @@ Measurement ordered_claim_measurement(const ClaimTimes& ours, const ClaimTimes& 
   const double first = ours.milliseconds.empty() ? 0 : ours.milliseconds.front();
   Measurement line{"ordered", "ordered claim behind blocked ones, p50", "ms", median(after), below(5)};
   line.other = median(naive.milliseconds);
-  line.note = formatted("first %.1f ms; %zu claims empty with more at the start; first event after %.1f ms; later %s",
-                        first, ours.empty_with_more, ours.first_event.value_or(-1), percentiles_note(after).c_str());
+  line.note =
+      formatted("first %.1f ms; %zu claims empty with more at the start; first event after %.1f ms; later %s", first,
+                ours.empty_claims_at_start, ours.ms_until_first_event.value_or(-1), percentiles_note(after).c_str());
   line.details = {{"first_ms", first},
                   {"max_ms", largest(after)},
-                  {"empty_with_more", static_cast<double>(ours.empty_with_more)},
-                  {"until_first_event_ms", ours.first_event.value_or(-1)},
+                  {"empty_with_more", static_cast<double>(ours.empty_claims_at_start)},
+                  {"until_first_event_ms", ours.ms_until_first_event.value_or(-1)},
                   {"claims", static_cast<double>(ours.milliseconds.size())},
                   {"events", static_cast<double>(ours.events)}};
   return line;
@@ -167,25 +170,26 @@ Measurement ordered_claim_measurement(const ClaimTimes& ours, const ClaimTimes& 
 }  // namespace
 
 void measure_claim(Context& context) {
-  static_cast<void>(history_of(context, true));
-  add_claim_line(context, context.store, context.full_sync, below(1));
-  if (context.full_sync) add_claim_line(context, without_sync(context.store), false, std::nullopt);
+  static_cast<void>(stores_with_history(context, true));
+  report_claim_latency(context, context.store, context.full_sync, below(1));
+  if (context.full_sync) report_claim_latency(context, without_sync(context.store), false, std::nullopt);
 }
 
-void measure_ordered(Context& context) {
-  const Sizes& sizes = context.sizes;
-  context.workspace.require_room(2'000 * (sizes.blocked * (sizes.followers + 1) + sizes.healthy));
+void measure_ordered_claim(Context& context) {
+  const WorkloadSizes& sizes = context.sizes;
+  context.workspace.require_free_space(2'000 * (sizes.blocked * (sizes.followers + 1) + sizes.unblocked_events));
   const std::filesystem::path file = context.new_store("ordered-ours");
-  build_ordered(context, file);
+  fill_with_blocked_aggregates(context, file);
   sync_file(file);
   ClaimTimes ours;
   {
     // No ordered relay has run on this store yet, so no saved cursor helps this one.
     const auto repository = context.store.open(file);
-    ClaimRequest request = claim_request(kBatch);
+    ClaimRequest request = claim_request(kClaimBatchSize);
     request.ordering = Ordering::aggregate;
     context.progress("ordered claim: ours");
-    time_waybill_claims(*repository, request, 2 * (sizes.healthy + sizes.blocked * sizes.followers) / kBatch, ours);
+    time_waybill_claims(*repository, request,
+                        2 * (sizes.unblocked_events + sizes.blocked * sizes.followers) / kClaimBatchSize, ours);
   }
   context.add(ordered_claim_measurement(ours, time_baseline_ordered_claims(context)));
   measure_restart(context, "ordered", file);

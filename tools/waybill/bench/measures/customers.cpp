@@ -20,17 +20,17 @@
 namespace waybill::bench {
 namespace {
 
-constexpr std::size_t kFewCustomers = 30;
-constexpr std::size_t kPurgedAtOnce = 1000;
+constexpr std::size_t kBaselineCustomerCount = 30;
+constexpr std::size_t kPurgeBatchSize = 1000;
 
 /// Of each 20 customers that may be in trouble, two are slow, one hangs and one is gone.
-enum class WebhookBehavior : std::uint8_t { well, slow, hanging, gone };
-WebhookBehavior customer_in_trouble(std::size_t number) {
+enum class WebhookBehavior : std::uint8_t { healthy, slow, hanging, refuses_connections };
+WebhookBehavior behavior_with_faults(std::size_t number) {
   const std::size_t place = number % 20;
-  return place == 7        ? WebhookBehavior::gone
+  return place == 7        ? WebhookBehavior::refuses_connections
          : place == 11     ? WebhookBehavior::hanging
          : place % 10 == 3 ? WebhookBehavior::slow
-                           : WebhookBehavior::well;
+                           : WebhookBehavior::healthy;
 }
 
 std::string customer_name(std::size_t number) { return "customer-" + std::to_string(number); }
@@ -43,7 +43,7 @@ std::string with_replaced(std::string text, const std::string& from, const std::
 class CustomerFixture {
  public:
   CustomerFixture(Context& context, std::size_t count, bool has_trouble, Duration max_age)
-      : context_(context), customer_count_(count), has_trouble_(has_trouble) {
+      : context_(context), customer_count_(count), has_faulty_webhooks_(has_trouble) {
     context.store.create_with_preset(file_);
     store_ = context.store.open(file_);
     const MemberMatch tenant = MemberMatch::parse("headers.tenant=" + customer_name(0));
@@ -69,23 +69,26 @@ class CustomerFixture {
   [[nodiscard]] const std::filesystem::path& file() const { return file_; }
   [[nodiscard]] std::string store_url() const { return context_.store.url_of(file_); }
   [[nodiscard]] IEventRepository& store() const { return *store_; }
-  [[nodiscard]] const Arrivals& arrivals() const { return *arrivals_; }
-  [[nodiscard]] WebhookBehavior customer_of(std::size_t event) const { return behavior_of(receiver_of(event)); }
+  [[nodiscard]] const WebhookArrivals& arrivals() const { return *arrivals_; }
+  [[nodiscard]] WebhookBehavior behavior_for_event(std::size_t event) const {
+    return behavior_of(customer_index_of_event(event));
+  }
 
   /// Appends the next events in one transaction. Each has an aggregate of its own.
   void append(std::size_t count) {
     std::vector<NewEvent> events;
-    for (; events.size() < count; ++appended_) {
-      events.push_back(samples_.of_aggregate(std::to_string(appended_)));
-      events.back().event_headers = R"({"tenant":")" + customer_name(receiver_of(appended_)) + R"("})";
+    for (; events.size() < count; ++appended_event_count_) {
+      events.push_back(samples_.next_event_of_aggregate(std::to_string(appended_event_count_)));
+      events.back().event_headers =
+          R"({"tenant":")" + customer_name(customer_index_of_event(appended_event_count_)) + R"("})";
     }
     static_cast<void>(store_->append(events));
   }
 
   /// Starts `waybill relay` as the recipe does.
-  [[nodiscard]] std::unique_ptr<Child> start_relay(const std::string& store_url) const {
-    const std::string log = context_.workspace.fresh("relay-log").string();
-    return std::make_unique<Child>([&, program = context_.program()] {
+  [[nodiscard]] std::unique_ptr<ChildProcess> start_relay(const std::string& store_url) const {
+    const std::string log = context_.workspace.unique_path("relay-log").string();
+    return std::make_unique<ChildProcess>([&, program = context_.program()] {
       if (std::freopen(log.c_str(), "w", stderr) == nullptr) throw std::runtime_error("can't write " + log);
       ::execl(program.c_str(), "waybill", "relay", "--store", store_url.c_str(), "--to",
               "subscriptions:", "--allow-destination", "http://127.0.0.1:*", nullptr);
@@ -95,32 +98,33 @@ class CustomerFixture {
 
  private:
   /// The factor is a prime, so each customer has its turn, and neighbours do not follow each other.
-  [[nodiscard]] std::size_t receiver_of(std::size_t event) const { return event * 7919 % customer_count_; }
+  [[nodiscard]] std::size_t customer_index_of_event(std::size_t event) const { return event * 7919 % customer_count_; }
   [[nodiscard]] WebhookBehavior behavior_of(std::size_t customer) const {
-    return has_trouble_ ? customer_in_trouble(customer) : WebhookBehavior::well;
+    return has_faulty_webhooks_ ? behavior_with_faults(customer) : WebhookBehavior::healthy;
   }
   [[nodiscard]] std::string url_of(std::size_t customer) const {
     const WebhookBehavior kind = behavior_of(customer);
     const char* const path = kind == WebhookBehavior::slow      ? "/slow/"
                              : kind == WebhookBehavior::hanging ? "/hang/"
                                                                 : "/well/";
-    return (kind == WebhookBehavior::gone ? closed_port_.url(path) : webhooks_.url(path)) + customer_name(customer);
+    return (kind == WebhookBehavior::refuses_connections ? closed_port_.url(path) : webhooks_.url(path)) +
+           customer_name(customer);
   }
 
   Context& context_;
   std::size_t customer_count_;
-  bool has_trouble_;
-  Shared<Arrivals> arrivals_;
+  bool has_faulty_webhooks_;
+  ProcessShared<WebhookArrivals> arrivals_;
   LoopbackServer webhooks_{"the webhooks", [this](const std::string& port) { serve_webhooks(port, *arrivals_); }};
   ClosedPort closed_port_;
-  std::filesystem::path file_{context_.workspace.fresh("customers")};
+  std::filesystem::path file_{context_.workspace.unique_path("customers")};
   std::unique_ptr<IEventRepository> store_;
-  Samples samples_;
-  std::size_t appended_{0};
+  EventGenerator samples_;
+  std::size_t appended_event_count_{0};
 };
 
 /// Reads a number such as `Threads:` from the kernel's status of the process.
-double status_of_process(pid_t process, const std::string& name) {
+double proc_status_value(pid_t process, const std::string& name) {
   std::ifstream status("/proc/" + std::to_string(process) + "/status");
   double value = 0;
   for (std::string word; status >> word && word != name;) continue;
@@ -130,8 +134,8 @@ double status_of_process(pid_t process, const std::string& name) {
 
 std::size_t purge_all(IEventRepository& store, Timestamp before) {
   std::size_t purged = 0;
-  for (std::size_t count = kPurgedAtOnce; count == kPurgedAtOnce; purged += count)
-    count = store.purge(before, kPurgedAtOnce);
+  for (std::size_t count = kPurgeBatchSize; count == kPurgeBatchSize; purged += count)
+    count = store.purge(before, kPurgeBatchSize);
   return purged;
 }
 
@@ -143,22 +147,23 @@ struct CustomerCosts {
 /// Delivers and purges a backlog. The relay's start is part of the cost.
 void deliver_backlog(Context& context, std::size_t count, std::size_t events, CustomerCosts& costs) {
   CustomerFixture customers(context, count, false, std::chrono::days{7});
-  for (std::size_t done = 0; done < events; done += kPurgedAtOnce) customers.append(kPurgedAtOnce);
+  for (std::size_t done = 0; done < events; done += kPurgeBatchSize) customers.append(kPurgeBatchSize);
   Url url = Url::parse(customers.store_url());
   const bool is_postgres = context.store.server()->scheme() == "postgres";
   const DatabaseAddress database{url.host, std::to_string(url.port.value_or(is_postgres ? 5432 : 3306)), is_postgres};
-  const Shared<DatabaseUse> use;
-  const LoopbackServer counter("the counter", [&](const std::string& port) { count_statements(port, database, *use); });
+  const ProcessShared<DatabaseUsageCounters> use;
+  const LoopbackServer counter("the counter",
+                               [&](const std::string& port) { run_statement_counting_proxy(port, database, *use); });
   url.host = "127.0.0.1";
   url.port = counter.port();
   std::erase_if(url.query, [](const auto& option) { return option.first == "socket"; });
   url = is_postgres ? with_option(url, "sslmode", "disable") : with_option(url, "tls", "off");
 
   const auto per_event = [&](double amount) { return amount / static_cast<double>(events); };
-  std::unique_ptr<Child> relay = customers.start_relay(url.to_string());
+  std::unique_ptr<ChildProcess> relay = customers.start_relay(url.to_string());
   relay->wait_until([&] { return customers.arrivals().events == events; }, kChildTimeout, "all events arrived");
   const auto is_recorded = [&] {
-    pause_for(std::chrono::milliseconds{100});
+    interruptible_sleep(std::chrono::milliseconds{100});
     ISubscriptionTables& tables = *customers.store().subscription_tables();
     std::uint64_t left = 0;
     tables.read([&] {
@@ -170,9 +175,9 @@ void deliver_backlog(Context& context, std::size_t count, std::size_t events, Cu
   relay->wait_until(is_recorded, kChildTimeout, "all events were recorded");
   costs.statements.push_back(per_event(static_cast<double>(use->statements)));
   costs.cpu_us.push_back(per_event(1e6 * cpu_seconds(relay->pid())));
-  costs.threads.push_back(status_of_process(relay->pid(), "Threads:"));
-  costs.connections.push_back(static_cast<double>(use->most_connections));
-  costs.megabytes.push_back(status_of_process(relay->pid(), "VmHWM:") / 1024);
+  costs.threads.push_back(proc_status_value(relay->pid(), "Threads:"));
+  costs.connections.push_back(static_cast<double>(use->peak_connections));
+  costs.megabytes.push_back(proc_status_value(relay->pid(), "VmHWM:") / 1024);
   ::kill(relay->pid(), SIGTERM);
   relay->join(kChildTimeout);
 
@@ -189,8 +194,8 @@ Measurement report_delays(const CustomerFixture& customers, const std::vector<st
   std::size_t missing = 0;
   std::set<std::int64_t> bad_seconds;
   for (std::size_t event = 1; event < written.size(); ++event) {
-    if (customers.customer_of(event) != WebhookBehavior::well) continue;
-    const std::int64_t arrived = customers.arrivals().times.at(event);
+    if (customers.behavior_for_event(event) != WebhookBehavior::healthy) continue;
+    const std::int64_t arrived = customers.arrivals().first_arrival_ns.at(event);
     missing += arrived == 0 ? 1 : 0;
     delays.push_back(static_cast<double>((arrived == 0 ? monotonic_ns() : arrived) - written[event]) / 1e6);
     if (arrived != 0 && delays.back() > 1000) bad_seconds.insert((written[event] - written[1]) / 1'000'000'000);
@@ -214,11 +219,11 @@ Measurement report_delays(const CustomerFixture& customers, const std::vector<st
 
 /// Writes 200 events a second while finished ones are purged. After a third of the time the relay is stopped, after two
 /// thirds it is killed, and each time another starts at once. A relay that starts also expires deliveries.
-Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono::seconds length) {
-  constexpr std::chrono::milliseconds kBetweenWrites{20};
-  constexpr std::size_t kWrittenAtOnce = 4;
+Measurement measure_with_faulty_webhooks(Context& context, std::size_t count, std::chrono::seconds length) {
+  constexpr std::chrono::milliseconds kWriteInterval{20};
+  constexpr std::size_t kEventsPerWrite = 4;
   CustomerFixture customers(context, count, true, length / 6);
-  std::vector<std::unique_ptr<Child>> relays;
+  std::vector<std::unique_ptr<ChildProcess>> relays;
   relays.push_back(customers.start_relay(customers.store_url()));
   std::vector<std::int64_t> written{monotonic_ns()};
   customers.append(1);
@@ -226,21 +231,21 @@ Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono:
   std::atomic<bool> is_over{false};
   auto purged = std::async(std::launch::async, [&, store = context.store.open(customers.file())] {
     std::size_t sum = 0;
-    for (; !is_over; pause_for(length / 12)) sum += purge_all(*store, store->now() - length / 12);
+    for (; !is_over; interruptible_sleep(length / 12)) sum += purge_all(*store, store->now() - length / 12);
     return sum;
   });
-  const auto writes = static_cast<int>(length / kBetweenWrites);
+  const auto writes = static_cast<int>(length / kWriteInterval);
   const auto begun = std::chrono::steady_clock::now();
   try {
     for (int write = 1; write <= writes; ++write) {
-      const auto left = begun + write * kBetweenWrites - std::chrono::steady_clock::now();
-      pause_for(std::max(std::chrono::duration_cast<Duration>(left), Duration{0}));
+      const auto left = begun + write * kWriteInterval - std::chrono::steady_clock::now();
+      interruptible_sleep(std::max(std::chrono::duration_cast<Duration>(left), Duration{0}));
       if (write == writes / 3 || write == 2 * writes / 3) {
         ::kill(relays.back()->pid(), write == writes / 3 ? SIGTERM : SIGKILL);
         relays.push_back(customers.start_relay(customers.store_url()));
       }
-      written.resize(written.size() + kWrittenAtOnce, monotonic_ns());
-      customers.append(kWrittenAtOnce);
+      written.resize(written.size() + kEventsPerWrite, monotonic_ns());
+      customers.append(kEventsPerWrite);
     }
   } catch (...) {
     is_over = true;
@@ -248,25 +253,25 @@ Measurement deliver_in_trouble(Context& context, std::size_t count, std::chrono:
   }
   is_over = true;
   // What the killed relay had taken waits for its lease, and may have expired by then.
-  pause_for(length / 12);
+  interruptible_sleep(length / 12);
   return report_delays(customers, written, purged.get());
 }
 
 }  // namespace
 
-void measure_customers(Context& context) {
+void measure_customer_webhooks(Context& context) {
   const bool quick = context.options.quick;
   const std::size_t many = quick ? 300 : 3000;
   CustomerCosts of_few;
   CustomerCosts of_many;
   for (unsigned round = 1; round <= context.rounds; ++round) {
     context.progress("customers: round " + std::to_string(round));
-    deliver_backlog(context, kFewCustomers, 20 * many, of_few);
+    deliver_backlog(context, kBaselineCustomerCount, 20 * many, of_few);
     deliver_backlog(context, many, 20 * many, of_many);
   }
   const auto add = [&](const char* title, const char* unit, std::vector<double> CustomerCosts::*cost, Goal goal) {
     context.add({"customers", std::to_string(many) + " customers: " + title, unit, median(of_many.*cost), goal})
-        .compare_cost(median(of_few.*cost), std::to_string(kFewCustomers) + " customers");
+        .set_baseline_cost(median(of_few.*cost), std::to_string(kBaselineCustomerCount) + " customers");
   };
   add("statements", "/event", &CustomerCosts::statements, at_least(1 / 1.5));
   add("the relay's CPU", "us/event", &CustomerCosts::cpu_us, at_least(1 / 1.5));
@@ -275,7 +280,7 @@ void measure_customers(Context& context) {
   add("database connections", "", &CustomerCosts::connections, at_least(1));
   add("peak memory", "MB", &CustomerCosts::megabytes, below(150));
   context.progress("customers: a fifth of them in trouble");
-  context.add(deliver_in_trouble(context, many, std::chrono::seconds{quick ? 6 : 90}));
+  context.add(measure_with_faulty_webhooks(context, many, std::chrono::seconds{quick ? 6 : 90}));
 }
 
 }  // namespace waybill::bench

@@ -13,7 +13,7 @@ namespace waybill::bench {
 namespace {
 
 // ?1 and ?2 are the first and last number, ?3 the time, ?4 the blocked aggregates. The payload is as in samples.cpp.
-constexpr const char* kFillTable = R"sql(
+constexpr const char* kFillTableSql = R"sql(
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel,
     topic, event_payload, publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason,
     version, create_time, update_time)
@@ -34,7 +34,7 @@ const char* status_columns_sql(RowKind kind) {
     case RowKind::followers:
       return "0, 0, NULL, NULL, NULL, NULL, 0";
     case RowKind::dead:
-    case RowKind::heads:
+    case RowKind::blocking_dead:
       return "3, 5, NULL, ?3 + x, NULL, 'HTTP 503', 5";
     case RowKind::future:
       return "CASE x % 2 WHEN 0 THEN 0 ELSE 3 END, x % 2, ?3 + 86400000000 + x, NULL, NULL, NULL, x % 2";
@@ -42,24 +42,25 @@ const char* status_columns_sql(RowKind kind) {
   return "";
 }
 
-std::string replaced(std::string text, const std::string& mark, const std::string& by) {
+std::string replace_placeholder(std::string text, const std::string& mark, const std::string& by) {
   return text.replace(text.find(mark), mark.size(), by);
 }
 
 std::string insert_sql(RowKind kind) {
-  const bool blocked = kind == RowKind::followers || kind == RowKind::heads;
+  const bool blocked = kind == RowKind::followers || kind == RowKind::blocking_dead;
   const char* aggregate =
       blocked ? "printf('blocked-%d', x % ?4)" : "printf('order-%d', x * 2654435761 % 4294967296 % 100000)";
-  return replaced(replaced(kFillTable, "%AGGREGATE%", aggregate), "%STATE%", status_columns_sql(kind));
+  return replace_placeholder(replace_placeholder(kFillTableSql, "%AGGREGATE%", aggregate), "%STATE%",
+                             status_columns_sql(kind));
 }
 
 /// Returns the filler that makes a payload exactly kPayloadBytes long.
 std::string payload_padding() {
-  const std::size_t fixed = Samples(kFirstSample).one().event_payload.find("\"note\":\"") + 8;
+  const std::size_t fixed = EventGenerator(kFirstSampleNumber).one().event_payload.find("\"note\":\"") + 8;
   return std::string(kPayloadBytes - 2 - fixed, 'n');
 }
 
-void insert_rows(sqlite3* database, const Rows& rows) {
+void insert_rows(sqlite3* database, const FixtureRows& rows) {
   const Statement insert = prepare(database, insert_sql(rows.kind));
   const std::string note = payload_padding();
   bind(insert.get(), 1, static_cast<std::int64_t>(rows.first));
@@ -72,7 +73,7 @@ void insert_rows(sqlite3* database, const Rows& rows) {
   require(database, code == SQLITE_DONE);
 }
 
-void fill_all_history_files(Context& context, const Rows& rows, const std::string& what) {
+void fill_all_history_files(Context& context, const FixtureRows& rows, const std::string& what) {
   context.progress("writing " + std::to_string(rows.count) + " " + what + " rows");
   fill(context.history->ours, rows);
   fill(context.history->naive, rows);
@@ -80,7 +81,7 @@ void fill_all_history_files(Context& context, const Rows& rows, const std::strin
 
 }  // namespace
 
-void fill(const std::filesystem::path& file, const Rows& rows) {
+void fill(const std::filesystem::path& file, const FixtureRows& rows) {
   {
     const Database database = open_database(file);
     execute(database.get(), "PRAGMA journal_mode=OFF");
@@ -95,26 +96,27 @@ void fill(const std::filesystem::path& file, const Rows& rows) {
   sync_file(file);
 }
 
-const History& history_of(Context& context, bool with_unfinished) {
-  const Sizes& sizes = context.sizes;
+const ComparedStoreFiles& stores_with_history(Context& context, bool has_unfinished_rows) {
+  const WorkloadSizes& sizes = context.sizes;
   constexpr std::uint64_t kBytesPerRow = 1000;  // The size includes index entries, both WALs and a margin.
   std::uint64_t number = 1;
   if (!context.history) {
-    context.workspace.require_room(2 * kBytesPerRow * (sizes.finished + (with_unfinished ? sizes.pending : 0)));
-    History files{context.new_store("history-ours"), context.workspace.fresh("history-naive")};
+    context.workspace.require_free_space(2 * kBytesPerRow *
+                                         (sizes.finished + (has_unfinished_rows ? sizes.pending : 0)));
+    ComparedStoreFiles files{context.new_store("history-ours"), context.workspace.unique_path("history-naive")};
     NaiveLoop::create(files.naive);
     context.history = files;
     fill_all_history_files(context, {RowKind::finished, number, sizes.finished}, "finished");
   }
   number += sizes.finished;
-  if (with_unfinished && !context.history->with_unfinished) {
-    context.workspace.require_room(2 * kBytesPerRow * sizes.pending);
+  if (has_unfinished_rows && !context.history->has_unfinished_rows) {
+    context.workspace.require_free_space(2 * kBytesPerRow * sizes.pending);
     fill_all_history_files(context, {RowKind::dead, number, sizes.dead}, "dead");
     number += sizes.dead;
     fill_all_history_files(context, {RowKind::future, number, sizes.future}, "future");
     number += sizes.future;
     fill_all_history_files(context, {RowKind::pending, number, sizes.pending}, "pending");
-    context.history->with_unfinished = true;
+    context.history->has_unfinished_rows = true;
   }
   return *context.history;
 }

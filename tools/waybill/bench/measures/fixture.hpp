@@ -13,12 +13,12 @@ enum class RowKind {
   finished,
   pending,
   dead,
-  future,     ///< Half of them are scheduled, and half wait for a retry.
-  followers,  ///< Pending events of the aggregates `blocked-N`.
-  heads       ///< One dead event for each aggregate `blocked-N`.
+  future,        ///< Half of them are scheduled, and half wait for a retry.
+  followers,     ///< Pending events of the aggregates `blocked-N`.
+  blocking_dead  ///< One dead event for each aggregate `blocked-N`.
 };
 
-struct Rows {
+struct FixtureRows {
   RowKind kind{RowKind::finished};
   std::uint64_t first{1};  ///< The number of the first row.
   std::uint64_t count{0};
@@ -27,9 +27,10 @@ struct Rows {
 };
 
 /// Adds the rows without a journal, so a failure ruins the file, and syncs it. Throws Interrupted after a signal.
-void fill(const std::filesystem::path& file, const Rows& rows);
+void fill(const std::filesystem::path& file, const FixtureRows& rows);
 
-/// Returns the files with Sizes::finished rows. With `with_unfinished` they also have pending, dead and future ones.
-[[nodiscard]] const History& history_of(Context& context, bool with_unfinished);
+/// Returns the files with Sizes::finished rows. With `has_unfinished_rows` they also have pending, dead and future
+/// ones.
+[[nodiscard]] const ComparedStoreFiles& stores_with_history(Context& context, bool has_unfinished_rows);
 
 }  // namespace waybill::bench

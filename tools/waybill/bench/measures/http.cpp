@@ -21,7 +21,7 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr std::size_t kInFlight = 16;  // The transport has so many in flight by default.
+constexpr std::size_t kRequestsInFlight = 16;  // The transport has so many in flight by default.
 
 double rate_since(steady_clock::time_point start, std::size_t events) {
   return static_cast<double>(events) / seconds_since(start);
@@ -51,9 +51,9 @@ void exec_nginx(const std::filesystem::path& program, const std::filesystem::pat
 }
 
 /// The hand-written baseline. It reuses its handles, and each sends the same request again as soon as it is free.
-class BareCurl {
+class LibcurlBaseline {
  public:
-  BareCurl(const std::string& url, const std::string& body) {
+  LibcurlBaseline(const std::string& url, const std::string& body) {
     // The fields that the transport sends for such an event.
     for (const char* header :
          {"Content-Type: application/json", "Expect:", "ce-specversion: 1.0", "ce-id: EVT00000001000000000",
@@ -61,26 +61,26 @@ class BareCurl {
           "ce-time: 2026-12-01T12:00:00.000000Z", "ce-aggregatetype: ORDER", "ce-aggregateid: order-12345",
           "ce-eventversion: 1", "ce-topic: order.created", "Idempotency-Key: EVT00000001000000000"})
       headers_ = curl_slist_append(headers_, header);
-    for (std::size_t i = 0; i < kInFlight; ++i) {
-      CURL* easy = easies_.emplace_back(curl_easy_init());
+    for (std::size_t i = 0; i < kRequestsInFlight; ++i) {
+      CURL* easy = easy_handles_.emplace_back(curl_easy_init());
       curl_easy_setopt(easy, CURLOPT_URL, url.c_str());
       curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers_);
       curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE, static_cast<long>(body.size()));
       curl_easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, body.c_str());
     }
   }
-  ~BareCurl() {
-    for (CURL* easy : easies_) curl_easy_cleanup(easy);
+  ~LibcurlBaseline() {
+    for (CURL* easy : easy_handles_) curl_easy_cleanup(easy);
     curl_multi_cleanup(multi_);
     curl_slist_free_all(headers_);
   }
-  BareCurl(const BareCurl&) = delete;
-  BareCurl& operator=(const BareCurl&) = delete;
+  LibcurlBaseline(const LibcurlBaseline&) = delete;
+  LibcurlBaseline& operator=(const LibcurlBaseline&) = delete;
 
   [[nodiscard]] double send(std::size_t requests) {
     const auto start = steady_clock::now();
     std::size_t begun = 0;
-    for (CURL* easy : easies_)
+    for (CURL* easy : easy_handles_)
       if (begun < requests && ++begun > 0) curl_multi_add_handle(multi_, easy);
     for (std::size_t done = 0; done < requests;) {
       int running = 0;
@@ -101,7 +101,7 @@ class BareCurl {
  private:
   CURLM* multi_{curl_multi_init()};
   curl_slist* headers_{nullptr};
-  std::vector<CURL*> easies_;
+  std::vector<CURL*> easy_handles_;
 };
 
 std::unique_ptr<ITransport> transport_to(const LoopbackServer& nginx, HttpMode mode) {
@@ -114,9 +114,9 @@ std::unique_ptr<ITransport> transport_to(const LoopbackServer& nginx, HttpMode m
 /// Delivers in batches of a relay's size, and returns the events per second.
 double deliver(ITransport& transport, std::span<const Event> events) {
   const auto start = steady_clock::now();
-  for (std::size_t at = 0; at < events.size(); at += kRelayBatch)
+  for (std::size_t at = 0; at < events.size(); at += kRelayBatchSize)
     for (const Outcome& outcome :
-         transport.deliver(events.subspan(at, std::min(kRelayBatch, events.size() - at)), kChildTimeout))
+         transport.deliver(events.subspan(at, std::min(kRelayBatchSize, events.size() - at)), kChildTimeout))
       if (outcome.kind != Outcome::Kind::delivered)
         throw std::runtime_error("nginx did not take it: " + outcome.reason);
   return rate_since(start, events.size());
@@ -124,28 +124,29 @@ double deliver(ITransport& transport, std::span<const Event> events) {
 
 /// Drains a new store to `nginx`, or to a NullTransport if that is nullptr.
 double drain_store(Context& context, const LoopbackServer* nginx, std::size_t events) {
-  const std::filesystem::path file = context.workspace.fresh("http");
+  const std::filesystem::path file = context.workspace.unique_path("http");
   context.store.create_with_preset(file);
   const auto repository = context.store.open(file);
-  for (std::size_t done = 0; done < events; done += kRelayBatch)
-    static_cast<void>(repository->append(context.samples.many(kRelayBatch)));
-  const double rate = nginx != nullptr ? drain_by_rules(context.store, file, transport_to(*nginx, HttpMode::binary))
-                                       : drain_to_nobody(context, file);
+  for (std::size_t done = 0; done < events; done += kRelayBatchSize)
+    static_cast<void>(repository->append(context.samples.many(kRelayBatchSize)));
+  const double rate = nginx != nullptr
+                          ? drain_rate_with_store_rules(context.store, file, transport_to(*nginx, HttpMode::binary))
+                          : drain_rate_to_null_transport(context, file);
   context.store.remove(file);
   return rate;
 }
 
-struct Rates {
-  std::vector<double> bare;
-  std::vector<double> each;
+struct RatesPerRound {
+  std::vector<double> plain_libcurl;
+  std::vector<double> one_per_request;
   std::vector<double> batch;
   std::vector<double> relay;
-  std::vector<double> slower;  ///< The slower of the store alone and the transport alone.
+  std::vector<double> slower_of_store_and_http;  ///< The slower of the store alone and the transport alone.
 };
 
 Measurement compare(const std::string& title, const std::vector<double>& ours, const std::vector<double>& other,
-                    const std::string& other_is, double goal) {
-  return compare_rates("http", title, ours, other, other_is, at_least(goal), "against " + other_is);
+                    const std::string& baseline_label, double goal) {
+  return compare_rates("http", title, ours, other, baseline_label, at_least(goal), "against " + baseline_label);
 }
 
 }  // namespace
@@ -156,28 +157,29 @@ void measure_http(Context& context) {
     context.add({.name = "http", .title = "HTTP", .note = "not measured: nginx is not installed"});
     return;
   }
-  const std::filesystem::path folder = context.workspace.fresh("nginx");
+  const std::filesystem::path folder = context.workspace.unique_path("nginx");
   const LoopbackServer nginx("nginx", [&](const std::string& port) { exec_nginx(program, folder, port); });
   const std::size_t count = context.options.quick ? 5'000 : 20'000;
   const std::vector<Event> events = context.samples.claimed(count);
-  BareCurl bare(nginx.url("/events"), events.front().event_payload);
+  LibcurlBaseline plain_libcurl(nginx.url("/events"), events.front().event_payload);
   const auto one_by_one = transport_to(nginx, HttpMode::binary);
   const auto batches = transport_to(nginx, HttpMode::batch);
-  Rates rates;
+  RatesPerRound rates;
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("HTTP: round " + std::to_string(round + 1));
     check_interrupt();
-    rates.bare.push_back(bare.send(count));
-    rates.each.push_back(deliver(*one_by_one, events));
+    rates.plain_libcurl.push_back(plain_libcurl.send(count));
+    rates.one_per_request.push_back(deliver(*one_by_one, events));
     rates.batch.push_back(deliver(*batches, events));
     rates.relay.push_back(drain_store(context, &nginx, count));
-    rates.slower.push_back(std::min(rates.each.back(), drain_store(context, nullptr, count)));
+    rates.slower_of_store_and_http.push_back(
+        std::min(rates.one_per_request.back(), drain_store(context, nullptr, count)));
   }
-  context.add(compare("HTTP to nginx, an event a request, 16 in flight", rates.each, rates.bare,
+  context.add(compare("HTTP to nginx, an event a request, 16 in flight", rates.one_per_request, rates.plain_libcurl,
                       "bare libcurl multi, the same request again and again", 0.8));
-  context.add(compare("HTTP to nginx, mode=batch", rates.batch, rates.each, "an event a request", 8));
-  context.add(compare("a relay with the preset to nginx, an event a request", rates.relay, rates.slower,
-                      "the slower of store and transport alone", 0.75));
+  context.add(compare("HTTP to nginx, mode=batch", rates.batch, rates.one_per_request, "an event a request", 8));
+  context.add(compare("a relay with the preset to nginx, an event a request", rates.relay,
+                      rates.slower_of_store_and_http, "the slower of store and transport alone", 0.75));
 }
 
 }  // namespace waybill::bench

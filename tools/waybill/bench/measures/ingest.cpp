@@ -74,7 +74,7 @@ void measure_ingest(Context& context) {
       check_interrupt();
       single.push_back(rate_of_single_requests(context, server, count));
       batched.push_back(rate_of_batch_requests(context, server, kConnections, count));
-      appended.push_back(through_appender(context, own, kConnections, count));
+      appended.push_back(append_rate_with_appender(context, own, kConnections, count));
     }
   }
   context.store.remove(file);

@@ -20,7 +20,7 @@ struct WriterState {
   std::atomic<std::uint64_t> written{0};
 };
 
-struct Contention {
+struct ContentionResult {
   double longest_claim_ms{0};
   double claimed_per_second{0};
   double written_per_second{0};
@@ -28,18 +28,18 @@ struct Contention {
 
 /// Runs a relay beside a process that appends without pause. `open_relay` returns a function that does one step, stores
 /// the milliseconds of its claim in its argument, and returns the number of claimed events.
-Contention run_against_writer(int seconds, const std::function<std::unique_ptr<Loop>()>& open_writer,
-                              const std::function<std::function<std::size_t(double&)>()>& open_relay,
-                              std::uint64_t first) {
-  Shared<WriterState> shared;
-  Child writer([&] {
+ContentionResult run_against_writer(int seconds, const std::function<std::unique_ptr<OutboxLoop>()>& open_writer,
+                                    const std::function<std::function<std::size_t(double&)>()>& open_relay,
+                                    std::uint64_t first) {
+  ProcessShared<WriterState> shared;
+  ChildProcess writer([&] {
     const auto loop = open_writer();
-    for (Samples samples(first); !shared->stop; ++shared->written) {
+    for (EventGenerator samples(first); !shared->stop; ++shared->written) {
       const NewEvent event = samples.one();
       loop->append({&event, 1});
     }
   });
-  Contention result;
+  ContentionResult result;
   std::size_t claimed = 0;
   const auto relay = open_relay();
   writer.wait_until([&] { return shared->written > 10; }, std::chrono::seconds(30), "the writer had begun");
@@ -60,8 +60,8 @@ Contention run_against_writer(int seconds, const std::function<std::unique_ptr<L
   return result;
 }
 
-Contention our_contention(const Context& context, const std::filesystem::path& file, std::uint64_t first) {
-  const auto open_writer = [&] { return std::make_unique<OurLoop>(context.store.open(file)); };
+ContentionResult waybill_contention(const Context& context, const std::filesystem::path& file, std::uint64_t first) {
+  const auto open_writer = [&] { return std::make_unique<WaybillLoop>(context.store.open(file)); };
   const auto open_relay = [&]() -> std::function<std::size_t(double&)> {
     const std::shared_ptr<IEventRepository> repository = context.store.open(file);
     const auto outcomes = std::make_shared<std::vector<Settlement>>();
@@ -77,7 +77,7 @@ Contention our_contention(const Context& context, const std::filesystem::path& f
   return run_against_writer(context.sizes.contention_seconds, open_writer, open_relay, first);
 }
 
-Contention naive_contention(const Context& context, const std::filesystem::path& file, std::uint64_t first) {
+ContentionResult naive_contention(const Context& context, const std::filesystem::path& file, std::uint64_t first) {
   const NaiveOptions options{context.full_sync, false};
   const auto open_writer = [&] { return std::make_unique<NaiveLoop>(file, options); };
   const auto open_relay = [&]() -> std::function<std::size_t(double&)> {
@@ -97,36 +97,37 @@ Contention naive_contention(const Context& context, const std::filesystem::path&
 }  // namespace
 
 void measure_contention(Context& context) {
-  std::vector<Contention> ours;
-  std::vector<Contention> naive;
+  std::vector<ContentionResult> ours;
+  std::vector<ContentionResult> naive;
   const std::filesystem::path our_file = context.new_store("contention-ours");
-  const std::filesystem::path naive_file = context.workspace.fresh("contention-naive");
+  const std::filesystem::path naive_file = context.workspace.unique_path("contention-naive");
   NaiveLoop::create(naive_file);
   const unsigned rounds = std::min(context.rounds, 5U);
   for (unsigned round = 0; round < rounds; ++round) {
     context.progress("longest claim: round " + std::to_string(round + 1) + " of " + std::to_string(rounds));
-    const std::uint64_t first = kFirstSample * (2 + round);
-    ours.push_back(our_contention(context, our_file, first));
+    const std::uint64_t first = kFirstSampleNumber * (2 + round);
+    ours.push_back(waybill_contention(context, our_file, first));
     naive.push_back(naive_contention(context, naive_file, first));
   }
-  const auto worst = [](const std::vector<Contention>& list) {
+  const auto worst = [](const std::vector<ContentionResult>& list) {
     double longest = 0;
-    for (const Contention& one : list) longest = std::max(longest, one.longest_claim_ms);
+    for (const ContentionResult& one : list) longest = std::max(longest, one.longest_claim_ms);
     return longest;
   };
-  const auto rates = [](const std::vector<Contention>& list, double Contention::*rate) {
+  const auto rates = [](const std::vector<ContentionResult>& list, double ContentionResult::*rate) {
     std::vector<double> values;
-    for (const Contention& one : list) values.push_back(one.*rate);
+    for (const ContentionResult& one : list) values.push_back(one.*rate);
     return median(values);
   };
   std::vector<double> ratios;
   for (std::size_t i = 0; i < ours.size(); ++i) ratios.push_back(naive[i].longest_claim_ms / ours[i].longest_claim_ms);
   Measurement& line = context.add({"contention", "longest claim beside a tight writer", "ms", worst(ours), below(250)});
   line.other = worst(naive);
-  line.ratio = spread_of(ratios);
-  line.note = formatted("events/s claimed beside events/s written: %.0f beside %.0f against %.0f beside %.0f",
-                        rates(ours, &Contention::claimed_per_second), rates(ours, &Contention::written_per_second),
-                        rates(naive, &Contention::claimed_per_second), rates(naive, &Contention::written_per_second));
+  line.ratio = median_and_range_of(ratios);
+  line.note = formatted(
+      "events/s claimed beside events/s written: %.0f beside %.0f against %.0f beside %.0f",
+      rates(ours, &ContentionResult::claimed_per_second), rates(ours, &ContentionResult::written_per_second),
+      rates(naive, &ContentionResult::claimed_per_second), rates(naive, &ContentionResult::written_per_second));
 }
 
 }  // namespace waybill::bench

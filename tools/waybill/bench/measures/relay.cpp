@@ -24,9 +24,9 @@ std::uint64_t lines_in(const std::filesystem::path& file) {
 /// Returns the events per second of claiming and settling without any delivery.
 double rate_without_delivery(Context& context, const std::filesystem::path& file, std::uint64_t events) {
   context.progress("relay: the store's own claim and settle rate");
-  OurLoop loop(context.store.open(file));
+  WaybillLoop loop(context.store.open(file));
   const auto start = std::chrono::steady_clock::now();
-  deliver_exactly(loop, events, kBatch);
+  deliver_event_count(loop, events, kClaimBatchSize);
   loop.finish();
   return static_cast<double>(events) / seconds_since(start);
 }
@@ -35,10 +35,10 @@ ProgramRun drain(Context& context, const std::filesystem::path& file, std::uint6
   context.progress("relay: waybill relay --drain");
   const std::filesystem::path output = context.workspace.folder() / "relay-out.ndjson";
   const std::filesystem::path errors = context.workspace.folder() / "relay-errors.txt";
-  const ProgramRun run =
-      run_program({context.program(), "relay", "--store", context.store.url_of(file), "--to", "stdout:", "--drain",
-                   "--overlap", "--owner", claim_request(kBatch).owner, "--batch", std::to_string(kBatch)},
-                  output, errors);
+  const ProgramRun run = run_program(
+      {context.program(), "relay", "--store", context.store.url_of(file), "--to", "stdout:", "--drain", "--overlap",
+       "--owner", claim_request(kClaimBatchSize).owner, "--batch", std::to_string(kClaimBatchSize)},
+      output, errors);
   if (run.exit_status != 0)
     throw std::runtime_error("waybill relay ended with status " + std::to_string(run.exit_status) + ": " +
                              first_line(errors));
@@ -54,9 +54,9 @@ ProgramRun drain(Context& context, const std::filesystem::path& file, std::uint6
 
 void measure_relay(Context& context) {
   const std::uint64_t events = context.sizes.drain;
-  context.workspace.require_room(events * 3'000);
+  context.workspace.require_free_space(events * 3'000);
   const std::filesystem::path file = context.new_store("relay");
-  const std::filesystem::path own = context.workspace.fresh("relay-own");
+  const std::filesystem::path own = context.workspace.unique_path("relay-own");
   context.progress("relay: writing " + std::to_string(events) + " pending rows");
   fill(file, {RowKind::pending, 1, events});
   copy_database(file, own);
@@ -72,8 +72,8 @@ void measure_relay(Context& context) {
   const double rate = static_cast<double>(events) / run.seconds;
   Measurement& line = context.add({"relay", "relay --overlap to a file", "events/s", rate, at_least(0.9)});
   line.other = 2 / (1 / before + 1 / after);
-  line.other_is = "the store's own claim and settle rate, before and after";
-  line.ratio = Spread{rate / *line.other, rate / std::max(before, after), rate / std::min(before, after)};
+  line.baseline_label = "the store's own claim and settle rate, before and after";
+  line.ratio = MedianAndRange{rate / *line.other, rate / std::max(before, after), rate / std::min(before, after)};
   line.note =
       std::to_string(events) + formatted(" events, against the store's own claim and settle rate; CPU %.1f us/event",
                                          run.cpu_seconds * 1e6 / static_cast<double>(events));

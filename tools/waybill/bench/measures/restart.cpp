@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kClaimsAfterRestart = 100;
 
 /// Returns the milliseconds of each batch, including the empty claims before it. Settling is not timed.
-std::vector<double> times_of_batches(IEventRepository& store, const ClaimRequest& request) {
+std::vector<double> batch_claim_times_ms(IEventRepository& store, const ClaimRequest& request) {
   std::vector<double> times;
   for (double waited = 0; times.size() < kClaimsAfterRestart;) {
     check_interrupt();
@@ -32,19 +32,19 @@ std::vector<double> times_of_batches(IEventRepository& store, const ClaimRequest
 void measure_restart(Context& context, const std::string& name, const std::filesystem::path& file) {
   context.progress("ordered claims after a restart");
   for (std::size_t done = 0; done < kClaimsAfterRestart; done += 10)
-    static_cast<void>(context.store.open(file)->append(context.samples.many(10 * kBatch)));
-  ClaimRequest request = claim_request(kBatch);
+    static_cast<void>(context.store.open(file)->append(context.samples.many(10 * kClaimBatchSize)));
+  ClaimRequest request = claim_request(kClaimBatchSize);
   request.ordering = Ordering::aggregate;
   const auto start = std::chrono::steady_clock::now();
   const auto store = context.store.open(file);
   const double opening = 1e3 * seconds_since(start);
-  const std::vector<double> ordered = times_of_batches(*store, request);
-  const std::vector<double> unordered = times_of_batches(*context.store.open(file), claim_request(kBatch));
+  const std::vector<double> ordered = batch_claim_times_ms(*store, request);
+  const std::vector<double> unordered = batch_claim_times_ms(*context.store.open(file), claim_request(kClaimBatchSize));
 
   context.add({name, "first event after a restart", "ms", opening + ordered.front(), below(300)});
   Measurement& later =
       context.add({name, "later claims, p50", "ms", median(ordered), at_least(0.33), "against an unordered claim"});
-  later.compare_cost(median(unordered), "an unordered claim");
+  later.set_baseline_cost(median(unordered), "an unordered claim");
 }
 
 }  // namespace waybill::bench

@@ -15,21 +15,23 @@ namespace {
 
 constexpr std::size_t kMonthDays = 30;
 constexpr std::size_t kDaysInOutbox = 3;
-constexpr std::size_t kDaysKept = 14;
-constexpr std::size_t kPassesADay = 4;
-constexpr Duration kBetweenPasses = std::chrono::hours{24 / kPassesADay};
+constexpr std::size_t kDaysUntilPurge = 14;
+constexpr std::size_t kCleanupsPerDay = 4;
+constexpr Duration kCleanupInterval = std::chrono::hours{24 / kCleanupsPerDay};
 
 /// The clock keeps running between its jumps, because the janitor times its steps.
-class MonthClock final : public IClock {
+class FastForwardClock final : public IClock {
  public:
-  [[nodiscard]] Timestamp now() const override { return SystemClock{}.now() + elapsed_passes_.load() * kBetweenPasses; }
-  void advance() { ++elapsed_passes_; }
+  [[nodiscard]] Timestamp now() const override {
+    return SystemClock{}.now() + elapsed_cleanups_.load() * kCleanupInterval;
+  }
+  void advance() { ++elapsed_cleanups_; }
 
  private:
-  std::atomic<int> elapsed_passes_{0};
+  std::atomic<int> elapsed_cleanups_{0};
 };
 
-void write_and_deliver(OurLoop& loop, Samples& samples, std::size_t events) {
+void write_and_deliver(WaybillLoop& loop, EventGenerator& samples, std::size_t events) {
   constexpr std::size_t kAtOnce = 1000;
   for (std::size_t done = 0; done < events; done += kAtOnce) {
     check_interrupt();
@@ -40,9 +42,9 @@ void write_and_deliver(OurLoop& loop, Samples& samples, std::size_t events) {
 }
 
 /// Takes the write lock every millisecond of a pass and writes nothing, so that all of its time is waiting.
-void time_lock_waits_during_cleanup(RetentionCleaner& janitor, IEventRepository& writer,
+void time_lock_waits_during_cleanup(RetentionCleaner& cleaner, IEventRepository& writer,
                                     std::vector<double>& waits_ms) {
-  auto pass = std::async(std::launch::async, [&] { return janitor.pass(); });
+  auto pass = std::async(std::launch::async, [&] { return cleaner.pass(); });
   do {
     const auto begun = std::chrono::steady_clock::now();
     (void)writer.replace_note("bench", "never said", "");
@@ -54,7 +56,7 @@ void time_lock_waits_during_cleanup(RetentionCleaner& janitor, IEventRepository&
 }
 
 /// Returns a description of what the store holds. Throws unless that matches the retention settings.
-std::string require_retained(IEventRepository& store, std::size_t a_day) {
+std::string require_retained(IEventRepository& store, std::size_t events_per_day) {
   const Stats stats = store.stats({});
   const std::vector<DailyCount> days = store.daily_stats({});
   std::uint64_t counted = 0;
@@ -62,8 +64,9 @@ std::string require_retained(IEventRepository& store, std::size_t a_day) {
   std::string seen = std::to_string(stats.of(Status::succeeded)) + " in the outbox, " + std::to_string(stats.archived) +
                      " archived, " + std::to_string(stats.purged) + " purged, " + std::to_string(counted) +
                      " in the daily counts";
-  if (stats.of(Status::succeeded) != kDaysInOutbox * a_day || stats.archived != (kDaysKept - kDaysInOutbox) * a_day ||
-      stats.purged != (kMonthDays - kDaysKept) * a_day || counted != kMonthDays * a_day)
+  if (stats.of(Status::succeeded) != kDaysInOutbox * events_per_day ||
+      stats.archived != (kDaysUntilPurge - kDaysInOutbox) * events_per_day ||
+      stats.purged != (kMonthDays - kDaysUntilPurge) * events_per_day || counted != kMonthDays * events_per_day)
     throw std::runtime_error("the store does not hold what its retention says: " + seen);
   return seen;
 }
@@ -71,19 +74,19 @@ std::string require_retained(IEventRepository& store, std::size_t a_day) {
 }  // namespace
 
 void measure_retention(Context& context) {
-  const std::size_t a_day = context.options.quick ? 1000 : 100'000;
-  context.workspace.require_room(std::uint64_t{1000} * kDaysKept * a_day);
+  const std::size_t events_per_day = context.options.quick ? 1000 : 100'000;
+  context.workspace.require_free_space(std::uint64_t{1000} * kDaysUntilPurge * events_per_day);
   const std::filesystem::path file = context.new_store("retention");
-  const auto clock = std::make_shared<MonthClock>();
+  const auto clock = std::make_shared<FastForwardClock>();
   SqliteOptions options = sqlite_options(Url::parse(context.store.url_of(file)), {});
   options.clock = clock;
-  OurLoop loop(open_sqlite(options));
+  WaybillLoop loop(open_sqlite(options));
   const auto kept = open_sqlite(options);
   // The extra half pass keeps the run's real duration from moving an event across a limit.
-  const Retention retention{std::chrono::days{kDaysInOutbox} + kBetweenPasses / 2,
-                            std::chrono::days{kDaysKept} + kBetweenPasses / 2};
+  const Retention retention{std::chrono::days{kDaysInOutbox} + kCleanupInterval / 2,
+                            std::chrono::days{kDaysUntilPurge} + kCleanupInterval / 2};
   // The janitor's pauses are cut short. That saves most of the time, and shortens none of the measured waits.
-  RetentionCleaner janitor(*kept, {retention, "bench", kBetweenPasses}, [](Duration) {
+  RetentionCleaner cleaner(*kept, {retention, "bench", kCleanupInterval}, [](Duration) {
     std::this_thread::sleep_for(std::chrono::microseconds{200});
     return !interrupted();
   });
@@ -91,20 +94,20 @@ void measure_retention(Context& context) {
   std::vector<double> megabytes;
   for (std::size_t day = 1; day <= kMonthDays; ++day) {
     context.progress("retention: day " + std::to_string(day));
-    for (std::size_t pass = 0; pass < kPassesADay; ++pass) {
-      write_and_deliver(loop, context.samples, a_day / kPassesADay);
+    for (std::size_t pass = 0; pass < kCleanupsPerDay; ++pass) {
+      write_and_deliver(loop, context.samples, events_per_day / kCleanupsPerDay);
       clock->advance();
-      time_lock_waits_during_cleanup(janitor, loop.repository(), waits_ms);
+      time_lock_waits_during_cleanup(cleaner, loop.repository(), waits_ms);
     }
     megabytes.push_back(static_cast<double>(std::filesystem::file_size(file)) / 1e6);
   }
   context.add({"retention",
-               "file after 30 days of " + std::to_string(a_day) + " events",
+               "file after 30 days of " + std::to_string(events_per_day) + " events",
                "MB",
                megabytes.back(),
                {},
-               "archived after 3 days, purged after 14: " + require_retained(*kept, a_day)});
-  const double growth = 100 * (megabytes.back() / megabytes[kDaysKept + 1] - 1);
+               "archived after 3 days, purged after 14: " + require_retained(*kept, events_per_day)});
+  const double growth = 100 * (megabytes.back() / megabytes[kDaysUntilPurge + 1] - 1);
   context.add({"retention", "its growth since day 16", "%", growth, below(2)});
   std::sort(waits_ms.begin(), waits_ms.end());
   context.add({"retention", "a writer's wait during upkeep, p99", "ms", waits_ms[waits_ms.size() * 99 / 100]});

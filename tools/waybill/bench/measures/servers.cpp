@@ -33,7 +33,7 @@ class ScratchDatabase {
     }
   }
 
-  void fill(const FillRows& rows) const { context_.store.server()->fill(file_, rows); }
+  void fill(const ServerFixtureRows& rows) const { context_.store.server()->fill(file_, rows); }
 
  private:
   Context& context_;
@@ -54,7 +54,7 @@ std::size_t settle_all(IEventRepository& repository, const ClaimRequest& request
 }
 
 ClaimRequest claim_request_for_owner(const std::string& owner) {
-  ClaimRequest request = claim_request(kBatch);
+  ClaimRequest request = claim_request(kClaimBatchSize);
   request.owner = owner;
   return request;
 }
@@ -98,7 +98,8 @@ double rate_with_shared_partitions(Context& context, std::size_t relays, Duratio
     options.relay.claim = claim_request_for_owner("relay-" + std::to_string(at));
     if (relays > 1) options.partition_group = "bench";
     runs.push_back(std::async(std::launch::async, [&, options] {
-      return run_to_the_end(context.store, database.file(), std::make_unique<SlowReceiver>(each, last), options);
+      return run_relay_until_drained(context.store, database.file(), std::make_unique<SlowReceiver>(each, last),
+                                     options);
     }));
   }
   std::uint64_t events = 0;
@@ -126,9 +127,9 @@ std::vector<double> time_claims(Context& context, IEventRepository& repository, 
   std::vector<double> times;
   for (std::size_t i = 0; i < claims; ++i) {
     check_interrupt();
-    static_cast<void>(repository.append(context.samples.many(kBatch)));
+    static_cast<void>(repository.append(context.samples.many(kClaimBatchSize)));
     const auto start = steady_clock::now();
-    const ClaimResult claimed = repository.claim(claim_request(kBatch));
+    const ClaimResult claimed = repository.claim(claim_request(kClaimBatchSize));
     times.push_back(seconds_since(start) * 1e3);
     static_cast<void>(repository.settle(delivered(claimed.events)));
   }
@@ -163,7 +164,7 @@ void measure_server_relays(Context& context) {
 }
 
 void measure_server_claim(Context& context) {
-  const Sizes& sizes = context.sizes;
+  const WorkloadSizes& sizes = context.sizes;
   const std::uint64_t pending = context.options.quick ? 10'000 : 100'000;
   const ScratchDatabase database(context, "crowd");
   context.progress("writing " + std::to_string(sizes.finished + pending) + " rows");
@@ -173,7 +174,7 @@ void measure_server_claim(Context& context) {
   // With fewer claims, one or two of them would decide the p99.
   const std::size_t claims = context.options.quick ? 200 : 1000;
   context.progress("waiting for the server to write the rows out");
-  const Server& server = *context.store.server();
+  const DatabaseServer& server = *context.store.server();
   const auto start = steady_clock::now();
   server.rest(database.file());
   const double rest = seconds_since(start);
@@ -192,14 +193,14 @@ void measure_server_claim(Context& context) {
 }
 
 void measure_server_ordered(Context& context) {
-  const Sizes& sizes = context.sizes;
+  const WorkloadSizes& sizes = context.sizes;
   const ScratchDatabase database(context, "ordered");
   const std::uint64_t followers = sizes.blocked * sizes.followers;
-  context.progress("writing " + std::to_string(sizes.blocked + followers + sizes.healthy) + " rows");
+  context.progress("writing " + std::to_string(sizes.blocked + followers + sizes.unblocked_events) + " rows");
   const std::string blocked = "CONCAT('blocked-', n % " + std::to_string(sizes.blocked) + ")";
   database.fill({1, sizes.blocked, blocked, "3, 5"});
   database.fill({1 + sizes.blocked, followers, blocked, "0, 0"});
-  database.fill({1 + sizes.blocked + followers, sizes.healthy, "CONCAT('order-', n % 10000)", "0, 0"});
+  database.fill({1 + sizes.blocked + followers, sizes.unblocked_events, "CONCAT('order-', n % 10000)", "0, 0"});
   ClaimRequest request = claim_request_for_owner("relay");
   request.ordering = Ordering::aggregate;
   context.progress("ordered drain");
@@ -209,8 +210,9 @@ void measure_server_ordered(Context& context) {
   const double seconds = seconds_since(start);
   const double rate = static_cast<double>(events) / seconds;
   const std::string name = context.store.server()->scheme() + "-ordered";
-  context.add({name, "ordered drain behind blocked ones", "us/event", 1e6 / rate, below(1e6 / 3000),
-               formatted("%zu of %zu events, %.0f events/s, %.1f s in all", events, sizes.healthy, rate, seconds)});
+  context.add(
+      {name, "ordered drain behind blocked ones", "us/event", 1e6 / rate, below(1e6 / 3000),
+       formatted("%zu of %zu events, %.0f events/s, %.1f s in all", events, sizes.unblocked_events, rate, seconds)});
   measure_restart(context, name, database.file());
 }
 
@@ -225,7 +227,7 @@ void count_deadlocks(Context& context, bool partitions) {
   const std::size_t relays = partitions ? 4 : 3;
   const auto length = std::chrono::seconds(context.options.quick ? 20 : 600);
   const ScratchDatabase database(context, "deadlocks");
-  const Server& server = *context.store.server();
+  const DatabaseServer& server = *context.store.server();
   const std::uint64_t before = server.deadlocks(database.file());
   std::atomic<bool> end{false};
   std::atomic<std::uint64_t> settled{0};
@@ -234,7 +236,8 @@ void count_deadlocks(Context& context, bool partitions) {
   for (int i = 0; i < 9; ++i) stores.push_back(database.open());
   for (std::uint64_t producer = 0; producer < 4; ++producer)
     workers.push_back(repeat_until(
-        end, [&store = *stores[producer], samples = Samples(1 + producer * 100'000'000'000, producer + 1)]() mutable {
+        end,
+        [&store = *stores[producer], samples = EventGenerator(1 + producer * 100'000'000'000, producer + 1)]() mutable {
           static_cast<void>(store.append(samples.many(1 + samples.one().event_payload.size() % 20)));
           std::this_thread::sleep_for(std::chrono::milliseconds{10});
         }));

@@ -21,32 +21,32 @@
 namespace waybill::bench {
 namespace {
 
-constexpr double kAsFastAsDelivered = 1e9;
+constexpr double kUnlimitedRate = 1e9;
 
 /// Each pass purges one slice of the history, and slice 0 goes last. They lie further apart than any two time zones.
-std::chrono::days age_of_slice(unsigned slice) { return std::chrono::days{9 + 2 * slice}; }
+std::chrono::days age_of_history_slice(unsigned slice) { return std::chrono::days{9 + 2 * slice}; }
 
 /// Repeats work on a thread of its own. The work returns the seconds until its next turn.
-class Repeated {
+class RepeatingTask {
  public:
-  explicit Repeated(std::function<double()> work)
-      : done_(std::async(std::launch::async, [work = std::move(work), stopped = stop_->get_future()] {
+  explicit RepeatingTask(std::function<double()> work)
+      : completion_(std::async(std::launch::async, [work = std::move(work), stopped = stop_signal_->get_future()] {
           while (stopped.wait_for(std::chrono::duration<double>{work()}) == std::future_status::timeout) continue;
         })) {}
-  ~Repeated() { stop_.reset(); }
-  Repeated(const Repeated&) = delete;
-  Repeated& operator=(const Repeated&) = delete;
+  ~RepeatingTask() { stop_signal_.reset(); }
+  RepeatingTask(const RepeatingTask&) = delete;
+  RepeatingTask& operator=(const RepeatingTask&) = delete;
 
-  [[nodiscard]] bool is_running() const { return done_.wait_for(Duration{0}) == std::future_status::timeout; }
+  [[nodiscard]] bool is_running() const { return completion_.wait_for(Duration{0}) == std::future_status::timeout; }
   /// Throws what the work has thrown.
   void end() {
-    stop_.reset();
-    done_.get();
+    stop_signal_.reset();
+    completion_.get();
   }
 
  private:
-  std::optional<std::promise<void>> stop_{std::in_place};
-  std::future<void> done_;
+  std::optional<std::promise<void>> stop_signal_{std::in_place};
+  std::future<void> completion_;
 };
 
 struct SteadyPhase {
@@ -59,16 +59,17 @@ struct SteadyPhase {
 class SteadyLoad {
  public:
   SteadyLoad(Context& context, const Store& store, const std::filesystem::path& file, MaintenanceOptions maintenance)
-      : most_waiting_(context.sizes.finished / 100),
+      : max_backlog_(context.sizes.finished / 100),
         producer_(store.connect()),
-        application_(store.connect()),
-        monitor_(store.connect()),
+        single_event_writer_(store.connect()),
+        counting_connection_(store.connect()),
         relay_({.stores = {{store, {{.url = "null:"}}}}, .maintenance = maintenance},
                {[](const std::string&, const OpenContext&) { return std::make_unique<NullTransport>(); }}) {
     if (context.store.is_sqlite()) {
-      file_ = open_database(file);
-      execute(file_.get(), "PRAGMA busy_timeout = 60000");
-      execute(file_.get(), context.full_sync ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = NORMAL");
+      sqlite_connection_ = open_database(file);
+      execute(sqlite_connection_.get(), "PRAGMA busy_timeout = 60000");
+      execute(sqlite_connection_.get(),
+              context.full_sync ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = NORMAL");
     }
     relay_.start();
   }
@@ -76,38 +77,39 @@ class SteadyLoad {
   /// Writes up to `rate` events a second for as long as `work` takes, and until `least` events are written.
   SteadyPhase beside(double rate, const std::function<void()>& work, std::uint64_t least = 0) {
     SteadyPhase phase;
-    const std::uint64_t waiting_before = waiting();
+    const std::uint64_t waiting_before = backlog_depth();
     const auto begun = std::chrono::steady_clock::now();
     std::atomic<std::uint64_t> written = 0;
     std::uint64_t allowed = 0;
-    Repeated producing([&] {
-      if (written >= allowed) allowed = written + most_waiting_ - std::min(most_waiting_, waiting());
+    RepeatingTask producing([&] {
+      if (written >= allowed) allowed = written + max_backlog_ - std::min(max_backlog_, backlog_depth());
       if (written >= allowed) return 0.02;
-      producer_.append(batches_.many(kBatch));
-      written += kBatch;
+      producer_.append(batch_samples_.many(kClaimBatchSize));
+      written += kClaimBatchSize;
       return static_cast<double>(written) / rate - seconds_since(begun);
     });
-    Repeated committing([&] {
+    RepeatingTask committing([&] {
       phase.commits_ms.push_back(1e3 * seconds_of([&] { commit_one(); }));
       return 0.005;
     });
     // `serve` counts at about this pace.
-    Repeated counting([&] { return std::max(1.0, 100 * seconds_of([&] { (void)count_store(*monitor_); })); });
+    RepeatingTask counting(
+        [&] { return std::max(1.0, 100 * seconds_of([&] { (void)count_store(*counting_connection_); })); });
     phase.seconds = seconds_of(work);
-    while (written < least && producing.is_running()) pause_for(std::chrono::milliseconds{10});
+    while (written < least && producing.is_running()) interruptible_sleep(std::chrono::milliseconds{10});
     producing.end();
     committing.end();
-    const std::uint64_t delivered = waiting_before + written + phase.commits_ms.size() - waiting();
+    const std::uint64_t delivered = waiting_before + written + phase.commits_ms.size() - backlog_depth();
     phase.delivered = static_cast<double>(delivered) / seconds_since(begun);
     counting.end();
     return phase;
   }
 
   /// Waits until all rows are marked as delivered.
-  void settle() {
-    for (const auto end = std::chrono::steady_clock::now() + kChildTimeout; waiting() != 0;) {
+  void wait_until_drained() {
+    for (const auto end = std::chrono::steady_clock::now() + kChildTimeout; backlog_depth() != 0;) {
       if (std::chrono::steady_clock::now() > end) throw std::runtime_error("the relay does not deliver");
-      pause_for(std::chrono::milliseconds{50});
+      interruptible_sleep(std::chrono::milliseconds{50});
     }
   }
 
@@ -117,34 +119,35 @@ class SteadyLoad {
     work();
     return seconds_since(begun);
   }
-  std::uint64_t waiting() { return producer_.repository().backlog().depth(); }
+  std::uint64_t backlog_depth() { return producer_.repository().backlog().depth(); }
 
   // On SQLite, an application's own connection waits for the lock in another way than Waybill's do.
   void commit_one() {
-    const NewEvent event = singles_.one();
-    if (file_ == nullptr) return application_.append({&event, 1});
-    execute(file_.get(),
+    const NewEvent event = single_commit_samples_.one();
+    if (sqlite_connection_ == nullptr) return single_event_writer_.append({&event, 1});
+    execute(sqlite_connection_.get(),
             "INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, "
             "publish_channel, event_payload) VALUES ('" +
                 event.event_no + "', 'ORDER', '" + event.aggregate_id + "', 'ORDER_CREATED', 'order-service', 'MQ', '" +
                 event.event_payload + "')");
   }
 
-  const std::uint64_t most_waiting_;
-  Samples batches_{kFirstSample};
-  Samples singles_{2 * kFirstSample, 2};
-  OurLoop producer_;
-  OurLoop application_;
-  Database file_;
-  std::unique_ptr<IEventRepository> monitor_;
+  const std::uint64_t max_backlog_;
+  EventGenerator batch_samples_{kFirstSampleNumber};
+  EventGenerator single_commit_samples_{2 * kFirstSampleNumber, 2};
+  WaybillLoop producer_;
+  WaybillLoop single_event_writer_;
+  Database sqlite_connection_;
+  std::unique_ptr<IEventRepository> counting_connection_;
   RelayService relay_;
 };
 
-Store store_with_history(Context& context, const std::filesystem::path& file, unsigned slices, std::uint64_t of_slice) {
+Store store_with_history(Context& context, const std::filesystem::path& file, unsigned slices,
+                         std::uint64_t rows_per_slice) {
   constexpr std::uint64_t kBytesPerRow = 1000;
-  Server* const server = context.store.server();
+  DatabaseServer* const server = context.store.server();
   if (server == nullptr)
-    context.workspace.require_room(kBytesPerRow * (context.sizes.finished + 2 * of_slice * slices));
+    context.workspace.require_free_space(kBytesPerRow * (context.sizes.finished + 2 * rows_per_slice * slices));
   context.store.create_with_preset(file);
   std::uint64_t first = 1;
   const auto add = [&](std::uint64_t count, std::chrono::days age) {
@@ -155,7 +158,7 @@ Store store_with_history(Context& context, const std::filesystem::path& file, un
       fill(file, {.first = first, .count = count, .age = age});
     first += count;
   };
-  while (slices-- > 0) add(of_slice, age_of_slice(slices));
+  while (slices-- > 0) add(rows_per_slice, age_of_history_slice(slices));
   add(context.sizes.finished, {});
   if (server != nullptr) server->rest(file);
   return open_store(context.store.url_of(file));
@@ -164,7 +167,7 @@ Store store_with_history(Context& context, const std::filesystem::path& file, un
 /// Makes one whole pass, as a relay's maintenance does: it searches, purges, shrinks the file and counts the days.
 void purge_slice(const Store& store, unsigned slice, std::uint64_t expected) {
   const auto connection = store.connect();
-  RetentionCleaner janitor(*connection, {{.purge_after = age_of_slice(slice) - std::chrono::days{1}}, "bench"},
+  RetentionCleaner janitor(*connection, {{.purge_after = age_of_history_slice(slice) - std::chrono::days{1}}, "bench"},
                            [](Duration pause) {
                              std::this_thread::sleep_for(pause);
                              return !interrupted();
@@ -179,42 +182,45 @@ void purge_slice(const Store& store, unsigned slice, std::uint64_t expected) {
 
 /// Each has a value for each round.
 struct SteadyRounds {
-  std::vector<double> purged, delivered, sustained, bare, deleting, p99_beside, p99_without, p99_ratio;
+  std::vector<double> purged, delivered, sustained_rates, plain_sql_rates, rates_without_history,
+      commit_p99_while_purging, commit_p99_without_purging, p99_ratio;
 };
 
-void add_steady_lines(Context& context, const SteadyRounds& rounds) {
+void report_steady_state(Context& context, const SteadyRounds& rounds) {
   const std::string method = "written, delivered, counted and purged at once, behind " +
                              std::to_string(context.sizes.finished) + " finished rows";
-  if (rounds.bare.empty())
-    context.add({"steady", "sustained rate", "events/s", median(rounds.sustained), {}, method});
+  if (rounds.plain_sql_rates.empty())
+    context.add({"steady", "sustained rate", "events/s", median(rounds.sustained_rates), {}, method});
   else
-    context.add(compare_rates("steady", "sustained rate", rounds.sustained, rounds.bare,
+    context.add(compare_rates("steady", "sustained rate", rounds.sustained_rates, rounds.plain_sql_rates,
                               "a bare SQL loop on the same table", at_least(0.85), method));
   context.add(compare_rates("steady", "purging to delivering", rounds.purged, rounds.delivered,
                             "delivered in the round", at_least(1),
                             "a whole pass of maintenance, against delivering at least as many rows at full load"));
   Measurement& line = context.add(
       {"steady", "a commit's p99 beside purging, to that without", "times", median(rounds.p99_ratio), below(2)});
-  line.details = {{"beside_ms", median(rounds.p99_beside)}, {"without_ms", median(rounds.p99_without)}};
+  line.details = {{"beside_ms", median(rounds.commit_p99_while_purging)},
+                  {"without_ms", median(rounds.commit_p99_without_purging)}};
   line.note =
       formatted("%.2f against %.2f ms, at half the sustained rate", line.details[0].second, line.details[1].second);
-  context.add(compare_rates("steady", "sustained rate with purge-after=1s", rounds.deleting, rounds.sustained,
-                            "the preset's purge-after", {}, "each event is deleted when it has been delivered"));
+  context.add(compare_rates("steady", "sustained rate with purge-after=1s", rounds.rates_without_history,
+                            rounds.sustained_rates, "the preset's purge-after", {},
+                            "each event is deleted when it has been delivered"));
 }
 
 /// Returns the rate of each round on a store that keeps no history.
-std::vector<double> rates_when_deleting(Context& context) {
-  const std::filesystem::path file = context.workspace.fresh("deleting");
+std::vector<double> rates_with_immediate_purge(Context& context) {
+  const std::filesystem::path file = context.workspace.unique_path("deleting");
   context.store.create_with_preset(file);
   std::vector<double> rates;
   {
     const Store store = open_store(context.store.url_of(file));
     change_rules(*store.connect(), {{"purge-after", "1s"}});
     SteadyLoad load(context, store, file, {});
-    const auto work = [&] { pause_for(std::chrono::seconds{3 * context.sizes.contention_seconds}); };
+    const auto work = [&] { interruptible_sleep(std::chrono::seconds{3 * context.sizes.contention_seconds}); };
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: with purge-after=1s, round " + std::to_string(round));
-      rates.push_back(load.beside(kAsFastAsDelivered, work).delivered);
+      rates.push_back(load.beside(kUnlimitedRate, work).delivered);
     }
   }
   context.store.remove(file);
@@ -223,41 +229,42 @@ std::vector<double> rates_when_deleting(Context& context) {
 
 }  // namespace
 
-void measure_steady(Context& context) {
-  const std::uint64_t of_slice = context.sizes.finished / 5;
-  const std::filesystem::path file = context.workspace.fresh("steady");
+void measure_steady_state(Context& context) {
+  const std::uint64_t rows_per_slice = context.sizes.finished / 5;
+  const std::filesystem::path file = context.workspace.unique_path("steady");
   SteadyRounds rounds;
   {
     unsigned slice = 2 * context.rounds;
-    const Store store = store_with_history(context, file, slice, of_slice);
+    const Store store = store_with_history(context, file, slice, rows_per_slice);
     SteadyLoad load(context, store, file, {.every = Duration{0}});  // The passes are made here, and timed.
-    const auto purge = [&] { purge_slice(store, --slice, of_slice); };
+    const auto purge = [&] { purge_slice(store, --slice, rows_per_slice); };
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: round " + std::to_string(round));
       purge_slice(store, slice, 0);  // Maintenance has seen the history, as in any store in use.
       // In a steady state as many events come as go, and so it is in the bare loop. If the round ended with the purge,
       // a quicker purge would take a larger share of the machine, and lower the result.
-      const SteadyPhase full = load.beside(kAsFastAsDelivered, purge, of_slice);
+      const SteadyPhase full = load.beside(kUnlimitedRate, purge, rows_per_slice);
       if (full.delivered == 0) throw std::runtime_error("no event was delivered during a pass of maintenance");
-      rounds.purged.push_back(static_cast<double>(of_slice) / full.seconds);
+      rounds.purged.push_back(static_cast<double>(rows_per_slice) / full.seconds);
       rounds.delivered.push_back(full.delivered);
-      const double half = rounds.sustained.emplace_back(std::min(rounds.purged.back(), full.delivered)) / 2;
-      load.settle();
+      const double half = rounds.sustained_rates.emplace_back(std::min(rounds.purged.back(), full.delivered)) / 2;
+      load.wait_until_drained();
       const SteadyPhase beside = load.beside(half, purge);
-      load.settle();
-      const SteadyPhase without = load.beside(half, [&] { pause_for(Duration{std::llround(beside.seconds * 1e6)}); });
-      rounds.p99_ratio.push_back(rounds.p99_beside.emplace_back(percentile(beside.commits_ms, 0.99)) /
-                                 rounds.p99_without.emplace_back(percentile(without.commits_ms, 0.99)));
+      load.wait_until_drained();
+      const SteadyPhase without =
+          load.beside(half, [&] { interruptible_sleep(Duration{std::llround(beside.seconds * 1e6)}); });
+      rounds.p99_ratio.push_back(rounds.commit_p99_while_purging.emplace_back(percentile(beside.commits_ms, 0.99)) /
+                                 rounds.commit_p99_without_purging.emplace_back(percentile(without.commits_ms, 0.99)));
     }
   }
-  Samples samples{3 * kFirstSample, 3};
+  EventGenerator samples{3 * kFirstSampleNumber, 3};
   for (unsigned round = 1; context.store.server() != nullptr && round <= context.rounds; ++round) {
     context.progress("steady: the bare loop, round " + std::to_string(round));
-    rounds.bare.push_back(run_bare_loop(*context.store.server(), file, samples, of_slice));
+    rounds.plain_sql_rates.push_back(run_plain_sql_baseline(*context.store.server(), file, samples, rows_per_slice));
   }
   context.store.remove(file);
-  rounds.deleting = rates_when_deleting(context);
-  add_steady_lines(context, rounds);
+  rounds.rates_without_history = rates_with_immediate_purge(context);
+  report_steady_state(context, rounds);
 }
 
 }  // namespace waybill::bench

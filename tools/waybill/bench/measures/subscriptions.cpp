@@ -36,31 +36,31 @@ std::filesystem::path subscribed_store(Context& context, std::size_t subscriptio
   return file;
 }
 
-SubscriptionOptions to_nobody() {
+SubscriptionOptions null_transport_options() {
   SubscriptionOptions options;
-  options.relay.claim = claim_request(kRelayBatch);
+  options.relay.claim = claim_request(kRelayBatchSize);
   options.relay.stopwatch = [] { return Duration{monotonic_ns() / 1000}; };
   options.open = [](const Subscription&, Timestamp) { return std::make_unique<NullTransport>(); };
   return options;
 }
 
-struct FanOut {
+struct FanOutResults {
   std::vector<double> deliveries;  ///< Per second.
   std::vector<double> bytes;       ///< Per event.
 };
 
 /// Runs the subscriptions as the command does, beside a route that finishes the events.
-void fan_out(Context& context, std::size_t subscriptions, std::uint64_t events, FanOut& figures) {
+void measure_fan_out_round(Context& context, std::size_t subscriptions, std::uint64_t events, FanOutResults& figures) {
   const std::filesystem::path file = subscribed_store(context, subscriptions, false, events);
   const IoCounters before = io_counters();
   const auto start = std::chrono::steady_clock::now();
   std::size_t deliveries = 0;
   {
     NoTelemetry telemetry;
-    SubscriptionRunner runner(context.store.open(file), {to_nobody()}, telemetry);
+    SubscriptionRunner runner(context.store.open(file), {null_transport_options()}, telemetry);
     runner.drain();
     auto running = std::async(std::launch::async, [&] { return runner.run(); });
-    static_cast<void>(run_to_the_end(context.store, file, std::make_unique<NullTransport>(), {}));
+    static_cast<void>(run_relay_until_drained(context.store, file, std::make_unique<NullTransport>(), {}));
     deliveries = running.get().total.delivered;
   }
   figures.deliveries.push_back(static_cast<double>(deliveries) / seconds_since(start));
@@ -71,15 +71,15 @@ void fan_out(Context& context, std::size_t subscriptions, std::uint64_t events, 
 }
 
 /// A relay with all events queued, which claims for one subscription at a time.
-class OneClaimAtATime {
+class SubscriptionClaimTimer {
  public:
-  OneClaimAtATime(Context& context, std::size_t subscriptions, std::uint64_t events)
+  SubscriptionClaimTimer(Context& context, std::size_t subscriptions, std::uint64_t events)
       : context_(context), file_(subscribed_store(context, subscriptions, true, events)) {
     while (relay_.step(0).result.more) check_interrupt();
   }
-  ~OneClaimAtATime() { context_.store.remove(file_); }
-  OneClaimAtATime(const OneClaimAtATime&) = delete;
-  OneClaimAtATime& operator=(const OneClaimAtATime&) = delete;
+  ~SubscriptionClaimTimer() { context_.store.remove(file_); }
+  SubscriptionClaimTimer(const SubscriptionClaimTimer&) = delete;
+  SubscriptionClaimTimer& operator=(const SubscriptionClaimTimer&) = delete;
 
   /// Returns the milliseconds of one step, which also records the previous batch.
   double claim() {
@@ -96,19 +96,19 @@ class OneClaimAtATime {
   std::filesystem::path file_;
   std::unique_ptr<IEventRepository> store_{context_.store.open(file_)};
   NoTelemetry telemetry_;
-  SubscriptionRelay relay_{*store_, to_nobody(), [] { return 0.0; }, telemetry_};
+  SubscriptionRelay relay_{*store_, null_transport_options(), [] { return 0.0; }, telemetry_};
 };
 
 }  // namespace
 
 void measure_subscriptions(Context& context) {
   const std::uint64_t events = context.sizes.drain / (context.store.server() != nullptr ? 50 : 10);
-  FanOut one;
-  FanOut ten;
+  FanOutResults one;
+  FanOutResults ten;
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("subscriptions: round " + std::to_string(round + 1));
-    fan_out(context, 1, events, one);
-    fan_out(context, 10, events, ten);
+    measure_fan_out_round(context, 1, events, one);
+    measure_fan_out_round(context, 10, events, ten);
   }
   context.add(compare_rates("subscriptions", "deliveries to 10 subscriptions", ten.deliveries, one.deliveries,
                             "one subscription", at_least(4),
@@ -116,25 +116,25 @@ void measure_subscriptions(Context& context) {
   if (!context.store.is_sqlite()) return;
   Measurement& bytes =
       context.add({"subscriptions", "bytes written for them", "B/event", median(ten.bytes), at_least(0.4)});
-  bytes.compare_cost(median(one.bytes), "one subscription");
+  bytes.set_baseline_cost(median(one.bytes), "one subscription");
 }
 
 void measure_many_subscriptions(Context& context) {
   const std::uint64_t events = context.sizes.drain;
-  context.workspace.require_room(events * 1'500);
+  context.workspace.require_free_space(events * 1'500);
   context.progress("subscriptions: writing " + std::to_string(events) + " events twice");
-  OneClaimAtATime few(context, 10, events);
-  OneClaimAtATime many(context, context.options.quick ? 100 : kSubscribedTopics, events);
+  SubscriptionClaimTimer few(context, 10, events);
+  SubscriptionClaimTimer many(context, context.options.quick ? 100 : kSubscribedTopics, events);
   std::vector<double> of_few;
   std::vector<double> of_many;
-  for (std::uint64_t turn = 0; turn < std::max<std::uint64_t>(10, 10 * events / kSubscribedTopics / kRelayBatch);
+  for (std::uint64_t turn = 0; turn < std::max<std::uint64_t>(10, 10 * events / kSubscribedTopics / kRelayBatchSize);
        ++turn) {
     of_few.push_back(few.claim());
     of_many.push_back(many.claim());
   }
   Measurement& line = context.add({"many-subscriptions", "claim with many subscriptions, p50", "ms", median(of_many),
                                    at_least(1), "against 10 subscriptions"});
-  line.compare_cost(median(of_few), "10 subscriptions");
+  line.set_baseline_cost(median(of_few), "10 subscriptions");
 }
 
 }  // namespace waybill::bench

@@ -50,7 +50,8 @@ double rate_with_connection_per_producer(Context& context, const std::filesystem
 
 }  // namespace
 
-double through_appender(Context& context, const std::filesystem::path& file, std::size_t producers, std::size_t count) {
+double append_rate_with_appender(Context& context, const std::filesystem::path& file, std::size_t producers,
+                                 std::size_t count) {
   Appender appender(context.store.open(file));
   return concurrent_append_rate(producers, context.samples.many(count), [&](std::size_t) -> AppendOne {
     return [&appender](NewEvent event) { static_cast<void>(appender.append(std::move(event))); };
@@ -67,8 +68,8 @@ void measure_group_commit(Context& context) {
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("group commit: round " + std::to_string(round + 1) + " of " + std::to_string(context.rounds));
     single.push_back(rate_with_one_producer(context, file, count / 4));
-    group.push_back(through_appender(context, file, kProducers, count));
-    queued.push_back(through_appender(context, file, 1, count / 4));
+    group.push_back(append_rate_with_appender(context, file, kProducers, count));
+    queued.push_back(append_rate_with_appender(context, file, 1, count / 4));
     if (context.store.is_sqlite()) own.push_back(rate_with_connection_per_producer(context, file, count / 4));
   }
   context.store.remove(file);

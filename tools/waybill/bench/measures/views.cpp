@@ -19,17 +19,17 @@ namespace {
 
 using std::chrono::steady_clock;
 using File = std::filesystem::path;
-using Timer = std::function<double()>;  ///< Does the work once, and returns its seconds.
+using TimedRun = std::function<double()>;  ///< Does the work once, and returns its seconds.
 
-constexpr std::uint64_t kSmallBacklog = 4000;
-constexpr unsigned kTurnsOfView = 10;  // In each round, since a view takes milliseconds.
-constexpr int kCheckIsCritical = 2;
+constexpr std::uint64_t kSmallBacklogEvents = 4000;
+constexpr unsigned kRepetitionsPerRound = 10;  // In each round, since a view takes milliseconds.
+constexpr int kCheckCriticalExitStatus = 2;
 
 /// A store with one ordered route, which has the most to explain, and nothing but pending events.
 struct BacklogStore {
   File file;
   std::string url;
-  std::string last_event;
+  std::string last_event_no;
 };
 
 double seconds_of_command(const Context& context, const BacklogStore& backlog, std::vector<std::string> words,
@@ -49,20 +49,20 @@ BacklogStore make_backlog(Context& context, std::uint64_t rows) {
   const File file = context.new_store("views");
   BacklogStore backlog{file, context.store.url_of(file), {}};
   (void)seconds_of_command(context, backlog, {"relay", "--to", "stdout:", "--order", "aggregate", "--drain"});
-  if (const Server* server = context.store.server()) {
+  if (const DatabaseServer* server = context.store.server()) {
     // Aggregates in the order of their index are written fastest.
     server->fill(file, {1, rows, "LPAD(CONCAT(n - n % 40), 12, '0')", "0, 0"});
     server->rest(file);
   } else {
-    context.workspace.require_room(kBytesPerRow * rows);
+    context.workspace.require_free_space(kBytesPerRow * rows);
     fill(file, {RowKind::pending, 1, rows});
   }
-  backlog.last_event = context.store.open(file)->query({}, {1, true, {}, false}).at(0).event_no;
+  backlog.last_event_no = context.store.open(file)->query({}, {1, true, {}, false}).at(0).event_no;
   return backlog;
 }
 
 double seconds_of_sql(const Context& context, const File& file, const std::string& sql) {
-  if (const Server* server = context.store.server()) return server->seconds_of(file, sql);
+  if (const DatabaseServer* server = context.store.server()) return server->time_statement(file, sql);
   const Database database = open_database(file);
   const auto start = steady_clock::now();
   execute(database.get(), sql);
@@ -83,7 +83,7 @@ std::unique_ptr<LoopbackServer> server_after_first_count(const Context& context,
             "--listen", port.c_str(), nullptr);
     throw std::runtime_error("can't run " + program);
   });
-  for (const auto end = steady_clock::now() + kChildTimeout;; pause_for(std::chrono::milliseconds{100})) {
+  for (const auto end = steady_clock::now() + kChildTimeout;; interruptible_sleep(std::chrono::milliseconds{100})) {
     try {
       (void)seconds_of_page(*server, "/api/v1/stats");
       return server;
@@ -94,7 +94,8 @@ std::unique_ptr<LoopbackServer> server_after_first_count(const Context& context,
 }
 
 /// Times both sides in turns, after one turn that warms the caches. `line` gets the results.
-void compare_in_turns(Context& context, Measurement line, unsigned turns, const std::array<Timer, 2>& ours_and_other) {
+void compare_in_turns(Context& context, Measurement line, unsigned turns,
+                      const std::array<TimedRun, 2>& ours_and_other) {
   std::array<std::vector<double>, 2> times;
   std::vector<double> ratios;
   context.progress("views: " + line.title);
@@ -109,15 +110,15 @@ void compare_in_turns(Context& context, Measurement line, unsigned turns, const 
   }
   line.ours = median(times[0]);
   line.other = median(times[1]);
-  line.ratio = spread_of(ratios);
+  line.ratio = median_and_range_of(ratios);
   context.add(std::move(line));
 }
 
 /// Compares a view of the large backlog with the same view of the small one.
-void compare_sizes(Context& context, const std::string& title, const std::array<Timer, 2>& large_and_small) {
+void compare_sizes(Context& context, const std::string& title, const std::array<TimedRun, 2>& large_and_small) {
   Measurement line{"views", title, "ms", {}, at_least(0.5), "against 4,000 pending events; at most twice as long"};
-  line.other_is = "4,000 events";
-  compare_in_turns(context, std::move(line), kTurnsOfView * context.rounds, large_and_small);
+  line.baseline_label = "4,000 events";
+  compare_in_turns(context, std::move(line), kRepetitionsPerRound * context.rounds, large_and_small);
 }
 
 void compare_pages(Context& context, const BacklogStore& large, const BacklogStore& small, const std::string& size) {
@@ -129,13 +130,13 @@ void compare_pages(Context& context, const BacklogStore& large, const BacklogSto
 }
 
 void compare_check(Context& context, const BacklogStore& large, const std::string& size) {
-  const Timer check = [&] { return seconds_of_command(context, large, {"check"}, kCheckIsCritical); };
+  const TimedRun check = [&] { return seconds_of_command(context, large, {"check"}, kCheckCriticalExitStatus); };
   for (const auto& [counted, where] :
        {std::pair{"table", ""}, std::pair{"backlog", " WHERE publish_status = 0 AND deleted = 0"}}) {
     const std::string sql = std::string("SELECT COUNT(*) FROM biz_outbox_event") + where;
     Measurement line{"views", "waybill check" + size, "ms", {}, at_least(1 / 1.5)};
     line.note = "against " + sql + "; at most 1.5 times as long";
-    line.other_is = std::string("COUNT(*) of the ") + counted;
+    line.baseline_label = std::string("COUNT(*) of the ") + counted;
     compare_in_turns(context, std::move(line), context.rounds,
                      {check, [&] { return seconds_of_sql(context, large.file, sql); }});
   }
@@ -143,13 +144,15 @@ void compare_check(Context& context, const BacklogStore& large, const std::strin
 
 }  // namespace
 
-void measure_views(Context& context) {
+void measure_monitoring_cost(Context& context) {
   const std::uint64_t rows = context.options.quick ? 40'000 : 4'000'000;
   const std::string size = context.options.quick ? ", 40,000 pending" : ", 4,000,000 pending";
-  const BacklogStore small = make_backlog(context, kSmallBacklog);
+  const BacklogStore small = make_backlog(context, kSmallBacklogEvents);
   const BacklogStore large = make_backlog(context, rows);
   const auto who = [&](const BacklogStore& one) { return seconds_of_command(context, one, {"who"}); };
-  const auto show = [&](const BacklogStore& one) { return seconds_of_command(context, one, {"show", one.last_event}); };
+  const auto show = [&](const BacklogStore& one) {
+    return seconds_of_command(context, one, {"show", one.last_event_no});
+  };
   compare_pages(context, large, small, size);
   compare_sizes(context, "waybill who" + size, {[&] { return who(large); }, [&] { return who(small); }});
   compare_sizes(context, "waybill show" + size, {[&] { return show(large); }, [&] { return show(small); }});

@@ -9,18 +9,20 @@
 namespace waybill::bench {
 namespace {
 
-constexpr std::size_t kMostWakeups = 2000;
+constexpr std::size_t kMaxWakeupSamples = 2000;
 
 /// Is shared by the process that appends and the one that waits. Times are monotonic_ns().
 struct WakeState {
   std::atomic<bool> ready{false};
-  std::atomic<std::size_t> seen{0};
-  std::array<std::atomic<std::int64_t>, kMostWakeups> woken_at{};  ///< The end of the wait before each event's claim.
-  std::array<std::atomic<std::int64_t>, kMostWakeups> seen_at{};   ///< The end of that claim, including its commit.
+  std::atomic<std::size_t> claimed_event_count{0};
+  std::array<std::atomic<std::int64_t>, kMaxWakeupSamples>
+      woken_at_ns{};  ///< The end of the wait before each event's claim.
+  std::array<std::atomic<std::int64_t>, kMaxWakeupSamples>
+      claimed_at_ns{};  ///< The end of that claim, including its commit.
 };
 
 /// Runs the waiting process, which does what RelayRunner does, with a transport that accepts everything.
-void wait_and_claim(const OurStore& store, const std::filesystem::path& file, WakeState& shared) {
+void wait_and_claim(const BenchStoreFactory& store, const std::filesystem::path& file, WakeState& shared) {
   const auto repository = store.open(file);
   std::vector<Settlement> outcomes;
   for (;;) {
@@ -28,12 +30,12 @@ void wait_and_claim(const OurStore& store, const std::filesystem::path& file, Wa
     const ExchangeResult result = repository->exchange(outcomes, claim_request(100));
     const std::int64_t now = monotonic_ns();
     for (const Event& event : result.claimed.events) {
-      const std::uint64_t index = number_of(event.event_no) - kFirstSample;
-      if (index < kMostWakeups) {
-        shared.woken_at[index] = woken;
-        shared.seen_at[index] = now;
+      const std::uint64_t index = sample_number_of(event.event_no) - kFirstSampleNumber;
+      if (index < kMaxWakeupSamples) {
+        shared.woken_at_ns[index] = woken;
+        shared.claimed_at_ns[index] = now;
       }
-      ++shared.seen;
+      ++shared.claimed_event_count;
     }
     outcomes = delivered(result.claimed.events);
     shared.ready = true;
@@ -48,27 +50,28 @@ struct WakeTimes {
 };
 
 WakeTimes time_wakeups(Context& context, const std::filesystem::path& file) {
-  Shared<WakeState> shared;
-  const Child waiter([&] { wait_and_claim(context.store, file, *shared); });
+  ProcessShared<WakeState> shared;
+  const ChildProcess waiter([&] { wait_and_claim(context.store, file, *shared); });
   waiter.wait_until([&] { return shared->ready.load(); }, std::chrono::seconds(30), "the waiting process was ready");
   const auto repository = context.store.open(file);
-  const std::size_t count = std::min(context.sizes.wakeups, kMostWakeups);
-  const std::vector<std::int64_t> committed_at = append_slowly(context, *repository, count, "wake-up");
-  waiter.wait_until([&] { return shared->seen.load() >= count; }, std::chrono::seconds(30), "it had seen every event");
+  const std::size_t count = std::min(context.sizes.latency_samples, kMaxWakeupSamples);
+  const std::vector<std::int64_t> committed_at = append_with_pauses(context, *repository, count, "wake-up");
+  waiter.wait_until([&] { return shared->claimed_event_count.load() >= count; }, std::chrono::seconds(30),
+                    "it had seen every event");
   WakeTimes times;
   // The other may see a commit before the call that made it has returned.
   const auto since_commit = [](std::int64_t at, std::int64_t committed) {
     return std::max(0.0, static_cast<double>(at - committed) / 1e6);
   };
   for (std::size_t i = 0; i < count; ++i) {
-    times.milliseconds.push_back(since_commit(shared->seen_at[i], committed_at[i]));
-    times.woken_milliseconds.push_back(since_commit(shared->woken_at[i], committed_at[i]));
+    times.milliseconds.push_back(since_commit(shared->claimed_at_ns[i], committed_at[i]));
+    times.woken_milliseconds.push_back(since_commit(shared->woken_at_ns[i], committed_at[i]));
   }
   context.progress("wake-up: idle");
-  pause_for(std::chrono::milliseconds(1500));  // Let the last settlement and its follow-up work finish.
+  interruptible_sleep(std::chrono::milliseconds(1500));  // Let the last settlement and its follow-up work finish.
   const double cpu = cpu_seconds(waiter.pid());
   const auto start = std::chrono::steady_clock::now();
-  pause_for(std::chrono::seconds(context.sizes.idle_seconds));
+  interruptible_sleep(std::chrono::seconds(context.sizes.idle_seconds));
   const double seconds = seconds_since(start);
   times.idle_cpu_percent = 100 * (cpu_seconds(waiter.pid()) - cpu) / seconds;
   return times;
@@ -76,17 +79,17 @@ WakeTimes time_wakeups(Context& context, const std::filesystem::path& file) {
 
 }  // namespace
 
-std::vector<std::int64_t> append_slowly(Context& context, IEventRepository& store, std::size_t count,
-                                        const std::string& title) {
+std::vector<std::int64_t> append_with_pauses(Context& context, IEventRepository& store, std::size_t count,
+                                             const std::string& title) {
   std::vector<std::int64_t> committed_at;
-  Samples samples;
+  EventGenerator samples;
   for (std::size_t i = 0; i < count; ++i) {
     if (i % 100 == 0) context.progress(title + ": " + std::to_string(i) + " of " + std::to_string(count));
     const NewEvent event = samples.one();
     static_cast<void>(store.append({&event, 1}));
     committed_at.push_back(monotonic_ns());
     // The pauses are uneven, so that they do not fall in step with any polling interval.
-    pause_for(std::chrono::microseconds(5000 + 37 * (i * 7919 % 200)));
+    interruptible_sleep(std::chrono::microseconds(5000 + 37 * (i * 7919 % 200)));
   }
   return committed_at;
 }

@@ -17,7 +17,7 @@
 namespace waybill::bench {
 namespace {
 
-constexpr std::size_t kReadings = 10'000;
+constexpr std::size_t kSensorReadingCount = 10'000;
 
 /// Looks at the connections after each batch or advance(), because the relay closes them when it ends.
 class MeteredTransport final : public ITransport {
@@ -78,7 +78,7 @@ TcpTraffic traffic_to(Context& context, const Url& url, std::size_t count) {
   of_relay.open_store = [&] { return context.store.open(file); };
   TcpMeter meter;
   auto transport = std::make_unique<MeteredTransport>(transports.open(url.to_string(), of_relay), meter);
-  const StepResult total = run_to_the_end(context.store, file, std::move(transport), {}).total;
+  const StepResult total = run_relay_until_drained(context.store, file, std::move(transport), {}).total;
   check_interrupt();
   if (total.delivered != count) throw std::runtime_error(url.redacted() + " did not take every event");
   if (meter.total().sent == 0) throw std::runtime_error("the kernel does not count the bytes of TCP connections");
@@ -88,19 +88,19 @@ TcpTraffic traffic_to(Context& context, const Url& url, std::size_t count) {
 
 struct WireCase {
   std::string title;
-  std::string plain_is;
-  std::size_t readings{kReadings};
+  std::string baseline_label;
+  std::size_t readings{kSensorReadingCount};
   std::optional<Goal> goal{};
 };
 
-void add_wire_line(Context& context, const WireCase& one, const TcpTraffic& lean, const TcpTraffic& plain) {
+void report_bytes_on_wire(Context& context, const WireCase& one, const TcpTraffic& lean, const TcpTraffic& plain) {
   const auto each = [&](std::uint64_t amount) {
     return static_cast<double>(amount) / static_cast<double>(one.readings);
   };
   Measurement& line = context.add({"wire", one.title, "B/event", each(lean.sent + lean.received), one.goal});
-  line.compare_cost(each(plain.sent + plain.received), one.plain_is);
+  line.set_baseline_cost(each(plain.sent + plain.received), one.baseline_label);
   line.note = formatted("against %s; %.1f B sent, %.1f B received; on top come the TCP/IP headers of %.2f packets",
-                        one.plain_is.c_str(), each(lean.sent), each(lean.received), each(lean.packets));
+                        one.baseline_label.c_str(), each(lean.sent), each(lean.received), each(lean.packets));
   line.details = {
       {"sent_bytes", each(lean.sent)}, {"received_bytes", each(lean.received)}, {"packets", each(lean.packets)}};
 }
@@ -122,7 +122,7 @@ TcpTraffic traffic_to_serve(Context& context, const std::string& options, std::s
 
 void measure_http_wire(Context& context, const WireCase& one, const std::string& options) {
   const TcpTraffic lean = traffic_to_serve(context, options + "&compression=gzip", one.readings);
-  add_wire_line(context, one, lean, traffic_to_serve(context, options, one.readings));
+  report_bytes_on_wire(context, one, lean, traffic_to_serve(context, options, one.readings));
 }
 #endif
 
@@ -132,18 +132,20 @@ void measure_broker_wire(Context& context, const Url& url) {
   const bool has_headers = broker.lacks_headers == nullptr ||
                            !broker.lacks_headers(brokers::settings_of(broker, brokers::Role::producer, plain));
   const std::string mode = has_headers ? "binary" : "structured";
-  const TcpTraffic lean = traffic_to(context, with_option(url, "mode", "minimal"), kReadings);
+  const TcpTraffic lean = traffic_to(context, with_option(url, "mode", "minimal"), kSensorReadingCount);
   const std::optional<Goal> goal = broker.scheme == "mqtt" ? std::optional{below(60)} : std::nullopt;
-  add_wire_line(context,
-                {"10 B readings to " + std::string{broker.name} + ", mode=minimal", "mode=" + mode, kReadings, goal},
-                lean, traffic_to(context, with_option(url, "mode", mode), kReadings));
+  report_bytes_on_wire(
+      context,
+      {"10 B readings to " + std::string{broker.name} + ", mode=minimal", "mode=" + mode, kSensorReadingCount, goal},
+      lean, traffic_to(context, with_option(url, "mode", mode), kSensorReadingCount));
 }
 
 }  // namespace
 
-void measure_wire(Context& context) {
+void measure_bytes_on_wire(Context& context) {
 #ifdef WAYBILL_WITH_SERVE
-  measure_http_wire(context, {"10 B readings to serve with gzip, 100 a request", "no gzip", kReadings, below(30)}, "");
+  measure_http_wire(context,
+                    {"10 B readings to serve with gzip, 100 a request", "no gzip", kSensorReadingCount, below(30)}, "");
   measure_http_wire(context, {"10 B readings to serve with gzip, 10 a request", "no gzip", 1000}, "&batch_events=10");
   measure_http_wire(context, {"10 B readings to serve with gzip, 1 a request", "no gzip", 100}, "&batch_events=1");
 #endif

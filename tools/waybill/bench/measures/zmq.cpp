@@ -19,59 +19,61 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr std::size_t kMostSubscribers = 4;
-constexpr std::size_t kMostLatencies = 2000;
+constexpr std::size_t kMaxSubscribers = 4;
+constexpr std::size_t kMaxLatencySamples = 2000;
 
 /// Is shared by the publisher and its subscribers, which are separate processes. Times are monotonic_ns().
 struct FanOutState {
-  std::array<std::atomic<bool>, kMostSubscribers> ready{};
-  std::array<std::atomic<std::uint64_t>, kMostSubscribers> received{};
-  std::array<std::atomic<std::uint64_t>, kMostSubscribers> replayed{};
-  std::array<std::atomic<std::int64_t>, kMostLatencies> received_at{};
+  std::array<std::atomic<bool>, kMaxSubscribers> ready{};
+  std::array<std::atomic<std::uint64_t>, kMaxSubscribers> received{};
+  std::array<std::atomic<std::uint64_t>, kMaxSubscribers> replayed{};
+  std::array<std::atomic<std::int64_t>, kMaxLatencySamples> received_at{};
 };
 
 /// A publisher's endpoints, in the workspace.
-struct Place {
-  explicit Place(Context& context) : pub(context.workspace.fresh("pub")), replay(context.workspace.fresh("replay")) {}
+struct PublisherEndpoints {
+  explicit PublisherEndpoints(Context& context)
+      : pub_socket_path(context.workspace.unique_path("pub")), replay(context.workspace.unique_path("replay")) {}
 
-  [[nodiscard]] std::unique_ptr<ITransport> publish(const OurStore& store, const std::filesystem::path& file) const {
+  [[nodiscard]] std::unique_ptr<ITransport> publish(const BenchStoreFactory& store,
+                                                    const std::filesystem::path& file) const {
     ZmqPubOptions options;
-    options.endpoint = "ipc://" + pub.string();
+    options.endpoint = "ipc://" + pub_socket_path.string();
     options.replay = "ipc://" + replay.string();
     options.open_store = [store, file] { return store.open(file); };
     return make_zmq_pub_transport(std::move(options));
   }
-  /// Counts events until the process is killed, and records the arrival of those numbered from kFirstSample.
+  /// Counts events until the process is killed, and records the arrival of those numbered from kFirstSampleNumber.
   void subscribe(FanOutState& shared, std::size_t number, bool from_start) const {
     SubscriberOptions options;
     options.from_start = from_start;
     SubscriberCallbacks callbacks;
     callbacks.event = [&shared, number](const ReceivedEvent& event) {
-      const std::uint64_t index = number_of(event.event_no) - kFirstSample;
-      if (index < kMostLatencies) shared.received_at[index] = monotonic_ns();
+      const std::uint64_t index = sample_number_of(event.event_no) - kFirstSampleNumber;
+      if (index < kMaxLatencySamples) shared.received_at[index] = monotonic_ns();
       if (event.replayed) ++shared.replayed[number];
       ++shared.received[number];
     };
-    const auto subscriber = make_subscriber("zmq+pub+ipc://" + pub.string(), options, callbacks);
+    const auto subscriber = make_subscriber("zmq+pub+ipc://" + pub_socket_path.string(), options, callbacks);
     for (;;) {
       subscriber->poll(std::chrono::milliseconds(100));
       shared.ready[number] = shared.ready[number] || subscriber->is_live();
     }
   }
 
-  std::filesystem::path pub;
+  std::filesystem::path pub_socket_path;
   std::filesystem::path replay;
 };
 
-std::filesystem::path copy_of(Context& context, const std::filesystem::path& file) {
-  const std::filesystem::path copy = context.workspace.fresh("zmq-drain");
+std::filesystem::path copy_of_store_file(Context& context, const std::filesystem::path& file) {
+  const std::filesystem::path copy = context.workspace.unique_path("zmq-drain");
   copy_database(file, copy);
   return copy;
 }
 
-double rate_of_the_store(Context& context, const std::filesystem::path& full) {
-  const std::filesystem::path file = copy_of(context, full);
-  const double rate = drain_to_nobody(context, file);
+double rate_without_subscribers(Context& context, const std::filesystem::path& full) {
+  const std::filesystem::path file = copy_of_store_file(context, full);
+  const double rate = drain_rate_to_null_transport(context, file);
   remove_database(file);
   return rate;
 }
@@ -79,24 +81,25 @@ double rate_of_the_store(Context& context, const std::filesystem::path& full) {
 /// Returns the events per second, and adds to `replayed` the events that subscribers missed in the live stream.
 double drain_to_subscribers(Context& context, const std::filesystem::path& full, std::size_t subscribers,
                             std::uint64_t events, std::uint64_t& replayed) {
-  const std::filesystem::path file = copy_of(context, full);
-  const Place place(context);
-  Shared<FanOutState> shared;
-  std::vector<std::unique_ptr<Child>> children;  // They must be forked before there is a ZeroMQ context.
+  const std::filesystem::path file = copy_of_store_file(context, full);
+  const PublisherEndpoints endpoints(context);
+  ProcessShared<FanOutState> shared;
+  std::vector<std::unique_ptr<ChildProcess>> children;  // They must be forked before there is a ZeroMQ context.
   for (std::size_t number = 0; number < subscribers; ++number)
-    children.push_back(std::make_unique<Child>([&, number] { place.subscribe(*shared, number, false); }));
-  auto transport = place.publish(context.store, file);
+    children.push_back(std::make_unique<ChildProcess>([&, number] { endpoints.subscribe(*shared, number, false); }));
+  auto transport = endpoints.publish(context.store, file);
   for (std::size_t number = 0; number < subscribers; ++number)
     children[number]->wait_until([&] { return shared->ready[number].load(); }, kChildTimeout, "a subscriber was there");
   // The relay destroys its transport, but this one must stay open until the subscribers have everything.
-  struct Kept final : ITransport {
+  struct NonOwningTransport final : ITransport {
     ITransport& inner;
-    explicit Kept(ITransport& transport) : inner(transport) {}
+    explicit NonOwningTransport(ITransport& transport) : inner(transport) {}
     std::vector<Outcome> deliver(std::span<const Event> batch, Duration budget) override {
       return inner.deliver(batch, budget);
     }
   };
-  const double rate = drain_by_rules(context.store, file, std::make_unique<Kept>(*transport));
+  const double rate =
+      drain_rate_with_store_rules(context.store, file, std::make_unique<NonOwningTransport>(*transport));
   for (std::size_t number = 0; number < subscribers; ++number) {
     children[number]->wait_until([&] { return shared->received[number] >= events; }, kChildTimeout,
                                  "it had every event");
@@ -113,7 +116,7 @@ void compare_drains(Context& context, const std::filesystem::path& full, std::si
   std::uint64_t replayed = 0;
   for (unsigned round = 0; round < context.rounds; ++round) {
     context.progress("ZeroMQ: " + std::to_string(subscribers) + " subscribers, round " + std::to_string(round + 1));
-    nobody.push_back(rate_of_the_store(context, full));
+    nobody.push_back(rate_without_subscribers(context, full));
     ours.push_back(drain_to_subscribers(context, full, subscribers, events, replayed));
   }
   const std::uint64_t percent_replayed = 100 * replayed / (events * subscribers * context.rounds);
@@ -124,12 +127,12 @@ void compare_drains(Context& context, const std::filesystem::path& full, std::si
 }
 
 double replay_rate(Context& context, const std::filesystem::path& full, std::uint64_t events) {
-  const std::filesystem::path file = copy_of(context, full);
-  static_cast<void>(drain_to_nobody(context, file));
-  const Place place(context);
-  Shared<FanOutState> shared;
-  const Child child([&] { place.subscribe(*shared, 0, true); });
-  const auto transport = place.publish(context.store, file);
+  const std::filesystem::path file = copy_of_store_file(context, full);
+  static_cast<void>(drain_rate_to_null_transport(context, file));
+  const PublisherEndpoints endpoints(context);
+  ProcessShared<FanOutState> shared;
+  const ChildProcess child([&] { endpoints.subscribe(*shared, 0, true); });
+  const auto transport = endpoints.publish(context.store, file);
   child.wait_until([&] { return shared->received[0] > 0; }, kChildTimeout, "the replay had begun");
   const std::uint64_t first = shared->received[0];
   const auto start = steady_clock::now();
@@ -140,14 +143,14 @@ double replay_rate(Context& context, const std::filesystem::path& full, std::uin
 }
 
 /// Runs a relay as the command does, until the process is killed.
-void run_relay(const Context& context, const Place& place, const std::filesystem::path& file) {
+void run_relay(const Context& context, const PublisherEndpoints& endpoints, const std::filesystem::path& file) {
   RunnerOptions options;
-  options.relay.claim = claim_request(kRelayBatch);
+  options.relay.claim = claim_request(kRelayBatchSize);
   NoTelemetry telemetry;
   RelayRunner runner([&] { return context.store.open(file); },
                      [&](std::size_t) {
                        std::vector<Route> routes;
-                       routes.push_back(route_to(place.publish(context.store, file)));
+                       routes.push_back(route_to(endpoints.publish(context.store, file)));
                        return routes;
                      },
                      options, telemetry);
@@ -155,14 +158,14 @@ void run_relay(const Context& context, const Place& place, const std::filesystem
 }
 
 std::vector<double> latencies(Context& context, const std::filesystem::path& file) {
-  const Place place(context);
-  Shared<FanOutState> shared;
-  const Child relay([&] { run_relay(context, place, file); });
-  const Child reader([&] { place.subscribe(*shared, 0, false); });
+  const PublisherEndpoints endpoints(context);
+  ProcessShared<FanOutState> shared;
+  const ChildProcess relay([&] { run_relay(context, endpoints, file); });
+  const ChildProcess reader([&] { endpoints.subscribe(*shared, 0, false); });
   reader.wait_until([&] { return shared->ready[0].load(); }, kChildTimeout, "the subscriber was there");
   const auto repository = context.store.open(file);
-  const std::size_t count = std::min(context.sizes.wakeups, kMostLatencies);
-  const std::vector<std::int64_t> committed_at = append_slowly(context, *repository, count, "ZeroMQ latency");
+  const std::size_t count = std::min(context.sizes.latency_samples, kMaxLatencySamples);
+  const std::vector<std::int64_t> committed_at = append_with_pauses(context, *repository, count, "ZeroMQ latency");
   reader.wait_until([&] { return shared->received[0] >= count; }, kChildTimeout, "it had every event");
   std::vector<double> milliseconds;
   for (std::size_t i = 0; i < count; ++i)
@@ -174,10 +177,10 @@ std::vector<double> latencies(Context& context, const std::filesystem::path& fil
 
 void measure_zmq(Context& context) {
   const std::uint64_t events = context.sizes.drain / 10;
-  const std::filesystem::path full = context.workspace.fresh("zmq");
+  const std::filesystem::path full = context.workspace.unique_path("zmq");
   context.store.create_with_preset(full);
   fill(full, {RowKind::pending, 1, events});
-  for (const std::size_t subscribers : {std::size_t{1}, kMostSubscribers})
+  for (const std::size_t subscribers : {std::size_t{1}, kMaxSubscribers})
     compare_drains(context, full, subscribers, events);
   std::vector<double> rates;
   for (unsigned round = 0; round < context.rounds; ++round) {

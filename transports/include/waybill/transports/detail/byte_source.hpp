@@ -36,12 +36,13 @@ class ISource {
 /// Bytes in memory, which it does not own.
 class MemorySource final : public ISource {
  public:
-  explicit MemorySource(std::string_view bytes, std::size_t piece = kPieceBytes) : left_(bytes), piece_(piece) {}
+  explicit MemorySource(std::string_view bytes, std::size_t piece = kPieceBytes)
+      : unread_bytes_(bytes), chunk_bytes_(piece) {}
   [[nodiscard]] std::string_view read() override;
 
  private:
-  std::string_view left_;
-  std::size_t piece_;
+  std::string_view unread_bytes_;
+  std::size_t chunk_bytes_;
 };
 
 /// A lookahead buffer: it holds the bytes that were read from a source and are not dropped yet. Positions count from
@@ -52,35 +53,37 @@ class Window final : public ISource {
   explicit Window(ISource& source) : source_(source) {}
 
   /// Reads until there is a byte at that position; false when the source ends before it.
-  [[nodiscard]] bool has(std::size_t at) { return begin_ + at < buffer_.size() || fill(at); }
+  [[nodiscard]] bool has(std::size_t at) { return unconsumed_begin_ + at < buffer_.size() || fill(at); }
   /// Returns the byte at that position, or NUL past the end of the source.
-  [[nodiscard]] char peek(std::size_t at) { return has(at) ? buffer_[begin_ + at] : '\0'; }
+  [[nodiscard]] char peek(std::size_t at) { return has(at) ? buffer_[unconsumed_begin_ + at] : '\0'; }
   [[nodiscard]] bool holds(std::string_view bytes, std::size_t at = 0);
   /// Returns the first position from `at` that has one of the characters, or else the end, but at most `limit`.
   [[nodiscard]] std::size_t find(const char* characters, std::size_t at, std::size_t limit);
   /// Does the same for the first position that has none of the characters.
   [[nodiscard]] std::size_t skip(std::string_view characters, std::size_t at, std::size_t limit);
   /// Returns the buffered bytes, which stay valid until more is read.
-  [[nodiscard]] std::string_view text() const { return std::string_view{buffer_}.substr(begin_); }
+  [[nodiscard]] std::string_view text() const { return std::string_view{buffer_}.substr(unconsumed_begin_); }
   /// Consumes and returns the first `count` bytes, which stay valid until more is read.
   std::string_view drop(std::size_t count);
   [[nodiscard]] std::string_view read() override;
 
   /// Returns how many bytes were dropped so far.
-  [[nodiscard]] std::uint64_t offset() const noexcept { return offset_; }
+  [[nodiscard]] std::uint64_t offset() const noexcept { return consumed_bytes_; }
   /// Returns the line number of the first buffered byte, from 1. Carriage returns count if there are no line feeds.
-  [[nodiscard]] std::uint64_t line() const noexcept { return 1 + (feeds_ > 0 ? feeds_ : returns_); }
-  [[nodiscard]] bool counts_returns() const noexcept { return feeds_ == 0 && returns_ > 0; }
+  [[nodiscard]] std::uint64_t line() const noexcept {
+    return 1 + (line_feeds_seen_ > 0 ? line_feeds_seen_ : carriage_returns_seen_);
+  }
+  [[nodiscard]] bool counts_returns() const noexcept { return line_feeds_seen_ == 0 && carriage_returns_seen_ > 0; }
 
  private:
   [[nodiscard]] bool fill(std::size_t at);
 
   ISource& source_;
   std::string buffer_;
-  std::size_t begin_{0};
-  std::uint64_t offset_{0};
-  std::uint64_t feeds_{0};
-  std::uint64_t returns_{0};
+  std::size_t unconsumed_begin_{0};
+  std::uint64_t consumed_bytes_{0};
+  std::uint64_t line_feeds_seen_{0};
+  std::uint64_t carriage_returns_seen_{0};
 };
 
 }  // namespace waybill::input

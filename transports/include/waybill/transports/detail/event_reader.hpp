@@ -38,7 +38,7 @@ class EventReader {
   /// Goes to the end without making events: throws exactly when next() would.
   void check();
   /// Returns whether the input is plain JSON objects in lines, so that its rest from any event's line on is valid too.
-  [[nodiscard]] bool is_lines() const { return is_lines_ && !text_->counts_returns(); }
+  [[nodiscard]] bool is_lines() const { return is_plain_json_lines_ && !decoded_input_->counts_returns(); }
   /// Returns whether next() may wait for a producer.
   [[nodiscard]] bool is_live() const { return options_.live; }
 
@@ -51,15 +51,15 @@ class EventReader {
 
   ReadOptions options_;
   /// A small gzip file can inflate to gigabytes, so only this much is inflated in search of the next record that fits.
-  const std::size_t most_inflated_{4 * options_.max_record + (16U << 20)};
-  std::size_t allowance_{most_inflated_};
-  Window bytes_;
+  const std::size_t max_inflated_per_record_{4 * options_.max_record + (16U << 20)};
+  std::size_t inflate_bytes_left_{max_inflated_per_record_};
+  Window raw_input_;
   std::vector<std::unique_ptr<ISource>> stages_;
-  Window* text_{&bytes_};  ///< The output of the last stage.
+  Window* decoded_input_{&raw_input_};  ///< The output of the last stage.
   std::unique_ptr<IFraming> framing_;
-  bool is_lines_{true};
-  bool cloudevents_;  ///< The last record was a CloudEvent, so the next is tried as one first.
-  std::set<std::string> warned_;
+  bool is_plain_json_lines_{true};
+  bool last_was_cloudevent_;  ///< The last record was a CloudEvent, so the next is tried as one first.
+  std::set<std::string> reported_warnings_;
 };
 
 }  // namespace waybill::input

@@ -36,11 +36,11 @@ class InputFile final : private ISource {
 
   File file_;  ///< The file is nullptr for standard input.
   int fd_;
-  std::int64_t start_{-1};  ///< The offset is -1 if the input can't be read again.
-  bool ended_{false};
-  std::string head_;  ///< The head keeps the first bytes of a pipe.
-  std::size_t head_read_{0};
-  std::string piece_ = std::string(kPieceBytes, '\0');
+  std::int64_t rewind_offset_{-1};  ///< The offset is -1 if the input can't be read again.
+  bool is_at_eof_{false};
+  std::string buffered_start_;  ///< The head keeps the first bytes of a pipe.
+  std::size_t buffered_start_read_bytes_{0};
+  std::string read_buffer_ = std::string(kPieceBytes, '\0');
 };
 
 }  // namespace waybill::input

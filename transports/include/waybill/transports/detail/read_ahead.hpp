@@ -41,12 +41,12 @@ class ReadAhead {
   void take_part();
 
   EventReader& reader_;
-  std::size_t bytes_;
-  std::function<void(Item&)> prepare_;
-  Part current_;
-  std::size_t taken_{0};  ///< The number of current items that next() has returned.
-  Part ahead_;            ///< The part belongs to the thread while `is_reading_` is set.
-  std::mutex mutex_;      ///< It guards the two flags.
+  std::size_t bytes_per_part_;
+  std::function<void(Item&)> prepare_item_;
+  Part current_part_;
+  std::size_t next_item_index_{0};  ///< The number of current items that next() has returned.
+  Part next_part_;                  ///< The part belongs to the thread while `is_reading_` is set.
+  std::mutex mutex_;                ///< It guards the two flags.
   std::condition_variable changed_;
   bool is_reading_{false};
   bool is_closing_{false};
