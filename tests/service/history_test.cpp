@@ -3,7 +3,6 @@
 #include "service/watched_store.hpp"
 #include "waybill/detail/route_history.hpp"
 #include "waybill/health.hpp"
-#include "waybill/rules.hpp"
 
 namespace waybill::test {
 namespace {
@@ -67,9 +66,9 @@ TEST_CASE("a route's estimated next try follows the circuit breaker, unless its 
 }
 
 TEST_CASE_METHOD(WatchedStore, "with a preset, a down route's next try is estimated from the preset's pauses") {
-  (void)change_rules(*plain, {{"preset", "production"}});
   const Timestamp down = plain->now() - 16s;
-  const RouteState route{{}, "*=test:", {down, down + 1s, "refused", down}, 30s};
+  RouteState route{{}, "*=test:", {down, down + 1s, "refused", down}, 30s};
+  route.has_proportional_pauses = true;
   const auto next_try = read_health(*plain, count_unfinished(*plain), {route}).routes.at(0).state.next_try;
   // A pause is a fifth of the 16 seconds at most. With pauses that double, the next try would be at second 31.
   CHECK(next_try >= down + 16s);

@@ -17,7 +17,6 @@
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/detail/wording.hpp"
 #include "waybill/quoting.hpp"
-#include "waybill/rules.hpp"
 
 namespace waybill::admin {
 namespace {
@@ -76,12 +75,7 @@ std::size_t max_aggregates_to_query(IEventRepository& store) {
 StoreInspector::StoreInspector(IEventRepository& store, std::vector<RouteState> routes)
     : store_(store), now_(store.now()), routes_(std::move(routes)), relays_(listed_relays(store)) {
   if (routes_.empty()) routes_ = saved_routes(store).value_or(routes_);
-  const auto is_probed = [](const RouteState& route) {
-    return route.destination.next_try || !route.destination.endpoints.empty();
-  };
-  if (std::none_of(routes_.begin(), routes_.end(), is_probed)) return;
-  const bool in_proportion = read_rules(store).value("probes") == "proportional";
-  for (RouteState& route : routes_) estimate_next_tries(route, now_, in_proportion);
+  for (RouteState& route : routes_) estimate_next_tries(route, now_);
 }
 
 const std::vector<Event>& StoreInspector::sample() {

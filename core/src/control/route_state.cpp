@@ -45,6 +45,7 @@ RouteState parse_route_state(const nlohmann::json& entry) {
   if (entry.contains("ordered")) route.ordering = Ordering::aggregate;
   if (entry.contains("skips_dead")) route.dead_head = DeadHead::skip;
   route.rate = text_at(entry, "rate");
+  route.has_proportional_pauses = entry.contains("proportional_pauses");
   route.is_subscriptions_route = entry.contains("hands_over") || route.target() == kHandoverUrl;
   return route;
 }
@@ -72,6 +73,7 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
     if (!state.success_percent) state.success_percent = parse_success_percent(*latest);
   }
   const std::uint64_t expired = total_expired_events(before, route.pattern) + route.expired;
+  const bool is_probed = state.down_since || state.endpoints_paused > 0;
   nlohmann::json entry = json_object(
       {{"pattern", route.pattern.to_string()},
        {"name", route.name},
@@ -88,7 +90,8 @@ nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const n
        {"failing_endpoint", state.failing_endpoint, !state.failing_endpoint.empty()},
        {"success_percent", std::uint64_t{state.success_percent.value_or(0)}, state.success_percent.has_value()},
        {"next_try", state.next_try, state.next_try.has_value()},
-       {"longest_pause", format_duration(route.longest_pause), state.down_since || state.endpoints_paused > 0},
+       {"longest_pause", format_duration(route.longest_pause), is_probed},
+       {"proportional_pauses", true, is_probed && route.has_proportional_pauses},
        {"endpoints_paused", state.endpoints_paused},
        {"endpoints", nlohmann::json::array()}});
   for (const PausedEndpoint& one : state.endpoints)
@@ -150,13 +153,14 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
   return states;
 }
 
-void estimate_next_tries(RouteState& route, Timestamp now, bool in_proportion) {
+void estimate_next_tries(RouteState& route, Timestamp now) {
   const Duration longest = route.longest_pause;
   if (longest <= Duration{0}) return;
   const auto move_on = [&](Timestamp down_since, Timestamp failed, Timestamp& next) {
     for (Duration pause = next - failed; next < now; next += pause) {
       // The recorded pause stands in for the policy's first one, which is not recorded.
-      pause = in_proportion ? std::max(pause, (next - down_since) / flow_constants::kOutageToPauseRatio) : 2 * pause;
+      pause = route.has_proportional_pauses ? std::max(pause, (next - down_since) / flow_constants::kOutageToPauseRatio)
+                                            : 2 * pause;
       if (pause <= Duration{0} || pause >= longest) break;
     }
     if (next < now) next += ((now - next) / longest + 1) * longest;

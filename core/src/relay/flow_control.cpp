@@ -253,7 +253,7 @@ void FlowControl::begin_pause(ProbeReason probes, const Outcome& outcome, const 
   if (tried.begun.number > pause_start_seq_) {
     mark_down(now.time);
     const BreakerOptions& pauses = settings.pauses;
-    if (!settings.probing.in_proportion || pauses.always_doubles)
+    if (!settings.has_proportional_pauses())
       pause_length_ = std::min(is_probing() ? 2 * pause_length_ : pauses.first_pause, pauses.max_pause);
     else  // The probe may have been refused for itself, so new events wait only briefly. Retries wait for their round.
       pause_length_ = probes == ProbeReason::after_refusal ? pauses.first_pause : pause(now.time, settings);

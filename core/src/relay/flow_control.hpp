@@ -89,6 +89,9 @@ struct FlowSettings {
   const RetryPolicy* retry{nullptr};  ///< Required for the questions about what a failure costs.
   Duration timeout{0};                ///< The timeout of one delivery. With 0, queueing is not detected.
   Duration clock_offset{0};           ///< How far the flow control's time is ahead of the store's.
+
+  /// Returns whether the pauses of an outage grow in proportion to its length. Otherwise they double.
+  [[nodiscard]] bool has_proportional_pauses() const { return probing.in_proportion && !pauses.always_doubles; }
 };
 
 /// Returns the run of failures with all its times moved forward by `offset`.

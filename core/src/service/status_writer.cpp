@@ -9,6 +9,7 @@
 
 #include "admin/holdups.hpp"
 #include "control/known_sources.hpp"
+#include "relay/gate_state.hpp"
 #include "utf8.hpp"
 #include "waybill/write_once.hpp"
 
@@ -175,7 +176,9 @@ void StatusWriter::write_route_states(IEventRepository& store) noexcept {
     bool changed = written_routes_.empty() || closing_;
     std::map<std::string, std::uint64_t> expiries = dependencies_.sampler.expired();
     for (std::size_t at = 0; at < routes.size(); ++at) {
-      routes[at].destination = dependencies_.plan.gates[at]->state();
+      const Gate& gate = *dependencies_.plan.gates[at];
+      routes[at].destination = gate.state();
+      routes[at].has_proportional_pauses = LockedGate(gate).settings().has_proportional_pauses();
       if (const auto its = expiries.find(routes[at].pattern.to_string()); its != expiries.end())
         routes[at].expired = its->second - written_expired_counts_[its->first];
       if (closing_) routes[at].longest_pause = Duration{0};

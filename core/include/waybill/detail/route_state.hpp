@@ -35,7 +35,8 @@ struct RouteState {
   std::string rate{};
   /// So many events have expired by its max_age. save_routes() takes the number to add to the saved one.
   std::uint64_t expired{0};
-  bool is_subscriptions_route{false};  ///< Its URL is kHandoverUrl, which a label would hide.
+  bool is_subscriptions_route{false};   ///< Its URL is kHandoverUrl, which a label would hide.
+  bool has_proportional_pauses{false};  ///< Its pauses are a share of the outage so far, and do not double.
 
   /// Returns the route's label, or else its URL without secrets.
   [[nodiscard]] std::string target() const;
@@ -59,8 +60,8 @@ template <class AnyRoute>
 }
 
 /// Relays don't record a probe that changes nothing, so a saved time of the next probe may lie in the past. This
-/// advances such times as the circuit breaker would have done. `in_proportion` is the rule `probes=proportional`.
-void estimate_next_tries(RouteState& route, Timestamp now, bool in_proportion = false);
+/// advances such times as the circuit breaker would have done.
+void estimate_next_tries(RouteState& route, Timestamp now);
 /// Adds the route, unless one with its pattern is there.
 void add_route(RouteState route, std::vector<RouteState>& routes);
 
