@@ -85,11 +85,7 @@ class AdviceWriter {
       case down:
         return advice_for_outage();
       case failing:
-        return std::string{cure_for(problem_.reason)} + "; then " +
-               quoted_command_line("retry", destination_.is_subscription
-                                                ? "--status failed --subscription " + destination_key_
-                                                : "--status failed --route " + destination_key_) +
-               " tries the events at once";
+        return advice_for_failures();
       case paused:
         return resume_command() + " lets it deliver again";
       case dead:
@@ -132,6 +128,12 @@ class AdviceWriter {
   }
 
  private:
+  [[nodiscard]] std::string advice_for_failures() const {
+    const std::string flag = destination_.is_subscription ? "--subscription " : "--route ";
+    return std::string{cure_for(problem_.reason)} + "; then " +
+           quoted_command_line("retry", "--status failed " + flag + destination_key_) + " tries the events at once";
+  }
+
   [[nodiscard]] std::string quoted_command_line(std::string_view verb, const std::string& words) const {
     return "`" + (command_spelling_ ? command_spelling_(verb) : "waybill " + std::string{verb}) + " " + words + "`";
   }
