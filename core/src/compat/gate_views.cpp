@@ -77,8 +77,7 @@ Timestamp Gate::next_time_for(const Event& event, Timestamp now) {
   const Timestamp for_whole_destination = next_time(now);
   const LockedGate gate(*this);
   const FlowControl* const own = gate.flow().find(event);
-  return own != nullptr ? std::max(for_whole_destination, gate.to_store_time(own->pause_end()))
-                        : settings_for_whole_destination;
+  return own != nullptr ? std::max(for_whole_destination, gate.to_store_time(own->pause_end())) : for_whole_destination;
 }
 
 bool Gate::remembers(const Event& event) const {
