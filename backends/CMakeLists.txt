@@ -14,7 +14,7 @@ waybill_sources_in(waybill_backends src/common/rules option_rules)
 waybill_sources_in(waybill_backends src/common/schema archive_columns drift drift_findings init_run schema table_facts
   table_maker table_shape)
 waybill_sources_in(waybill_backends src/common/times ages clock_watch column_times stored_ages time_zone zone_watch)
-waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks due_rows removal_scope)
+waybill_sources_in(waybill_backends src/common/upkeep block_rollup count_blocks removable_row_finder removal_scope)
 waybill_sources_in(waybill_backends src/memory memory_repository memory_subscriptions memory_write_once)
 target_include_directories(waybill_backends PRIVATE src)
 target_link_libraries(waybill_backends PUBLIC waybill::core)
@@ -101,7 +101,7 @@ if(WAYBILL_WITH_LOG)
     log_members log_scope position_record row_lookup table_read)
   if(WAYBILL_WITH_MYSQL)
     waybill_sources_in(waybill_backends src/mysql/log binlog_columns binlog_events binlog_history binlog_parser
-      binlog_place binlog_server binlog_statements binlog_stream binlog_values mysql_log mysql_reader mysql_start
+      binlog_position binlog_server binlog_statements binlog_stream binlog_values mysql_log mysql_reader mysql_start
       mysql_deletes stored_programs)
     target_include_directories(waybill_backends SYSTEM PRIVATE ${WAYBILL_ZLIB_INCLUDE_DIR} ${WAYBILL_ZSTD_INCLUDE_DIR})
   endif()

@@ -10,15 +10,17 @@ waybill_sources_in(waybill_core src/driver_urls database_url driver_options)
 waybill_sources_in(waybill_core src/codec binary_body cloudevents codec envelope json json_grammar json_object json_path
   quick_json)
 waybill_sources_in(waybill_core src/relay age_limit batch_sender death_runs deliver_batch destination_flow dispatcher flow_control
-  gate judge lease outage_note outage_watch partition_lease rate_limit relay route_window throttle type_filter window
+  gate lease outage_note outage_watch outcome_settler partition_lease rate_limit relay route_window throttle type_filter
+  window
   window_invariants)
 waybill_sources_in(waybill_core src/compat breaker endpoint_breakers gate_views)
-waybill_sources_in(waybill_core src/runner drain_rounds heartbeat idle_workers predecessors relay_runner runner_entry
+waybill_sources_in(waybill_core src/runner drain_coordinator heartbeat idle_workers predecessors relay_runner
+  runner_registration
   stop_on_signals subscription_runner connection_pool shared_connections)
 waybill_sources_in(waybill_core src/admin activity cause counts cures explain_event failure_groups health holdups losses
-  manual_change search verdict late_retention delivery_access handover)
+  manual_change search verdict late_retention subscription_deliveries handover)
 waybill_sources_in(waybill_core src/control json_note known_sources relay_list route_commands route_history route_state
-  source_notes cancel_watch)
+  source_notes late_cancel_detector)
 waybill_sources_in(waybill_core src/rules rule_specs ruled_options store_rules)
 waybill_sources_in(waybill_core src/service address_check background_maintenance periodic_task
   relay_service route_share shared_destination source_threads status_writer store_plan store_service store_supervisor)
@@ -41,9 +43,9 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4)
 endif()
 waybill_cold_sources(waybill_core control/ rules/ service/ activity counts cures explain_event health holdups inspection
   verdict losses manual_change delivery_policy janitor memory_budget options outage_ owner product_layouts redaction retry_policy stop_on_signals table_model text_file
-  runner_entry shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
-  /cause failure_groups /search drain_rounds heartbeat predecessors /expiry /url /error /lease change_log
-  compat/ connection_pool late_retention delivery_access handover age_limit)
+  runner_registration shared_library wording writer_findings /subscriptions.cpp subscription_runner driver_urls/
+  /cause failure_groups /search drain_coordinator heartbeat predecessors /expiry /url /error /lease change_log
+  compat/ connection_pool late_retention subscription_deliveries handover age_limit)
 waybill_feature_sources(waybill_core testing src/service/stepped_service.cpp)
 waybill_lightly_optimised(waybill_core_testing)
 waybill_feature_sources(waybill_core process src/process/child_process.cpp src/process/secret_command.cpp

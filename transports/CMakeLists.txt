@@ -6,7 +6,7 @@ waybill_library(transports SOURCES
   src/broker/broker_consumer.cpp
   src/broker/broker_transport.cpp
   src/broker/catalog.cpp
-  src/broker/log_place.cpp
+  src/broker/partition_position.cpp
   src/broker/message_mapping.cpp
   src/broker/message_template.cpp
   src/broker/name_template.cpp

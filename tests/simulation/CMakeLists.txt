@@ -40,7 +40,7 @@ target_compile_options(waybill_simulation_tests PRIVATE -O1)  # For the same rea
 # The same simulation on an engine with deliberate faults, which are put into copies of these sources.
 set(core_sources relay/flow_control.cpp relay/gate.cpp event_repository.cpp lifecycle.cpp relay/relay.cpp
   retry_policy.cpp write_once/new_event_queue.cpp write_once/settlements.cpp write_once/shared.cpp
-  relay/batch_sender.cpp relay/judge.cpp relay/route_window.cpp relay/window.cpp)
+  relay/batch_sender.cpp relay/outcome_settler.cpp relay/route_window.cpp relay/window.cpp)
 set(backend_sources memory/memory_repository.cpp memory/memory_selection.hpp memory/memory_waits.hpp
   sqlite/space/sqlite_buffer.cpp sqlite/sqlite_claim.cpp sqlite/sqlite_delivery.cpp common/statements.cpp
   sqlite/sqlite_writer.cpp memory/memory_filter.hpp common/claim/claim_passes.cpp

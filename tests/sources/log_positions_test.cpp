@@ -59,7 +59,7 @@ TEST_CASE("with a durable store, the saved log position follows the stored event
 TEST_CASE("with a memory store, the saved log position never passes an undelivered event or undeleted row") {
   check_property("as the model", [] {
     const bool deletes_rows = *rc::gen::arbitrary<bool>();
-    input::BufferOnlyPositions positions(deletes_rows);
+    input::StraightPositions positions(deletes_rows);
     BatchModel model{positions};
     std::size_t delivered = 0;
     std::size_t deleted = 0;

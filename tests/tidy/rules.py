@@ -38,7 +38,7 @@ TESTED_DIRECTLY = {"tests/backends/sharing_test.cpp": "backends/src/sqlite/sqlit
                    "tests/backends/cursor_test.cpp": "backends/src/common/claim/new_event_cursor.hpp",
                    "tests/backends/time_zone_test.cpp": "backends/src/common/times/time_zone.hpp",
                    "tests/service/attribution_test.cpp": "core/src/reconcile/attribution.hpp",
-                   "tests/transports/broker_place_test.cpp": "transports/src/broker/log_place.hpp",
+                   "tests/transports/broker_place_test.cpp": "transports/src/broker/partition_position.hpp",
                    "tests/transports/broker_socket_test.cpp": "transports/src/broker/curl_socket.hpp",
                    "tests/transports/redis_replication_test.cpp": "transports/src/redis/replication.hpp",
                    "tests/sources/log_positions_test.cpp": "transports/src/source/log_positions.hpp",

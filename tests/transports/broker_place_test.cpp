@@ -1,6 +1,6 @@
 // How a consumer of Kafka or RocketMQ remembers its places.
 
-#include "../../transports/src/broker/log_place.hpp"
+#include "../../transports/src/broker/partition_position.hpp"
 #include "support/catch.hpp"
 
 namespace waybill::test {

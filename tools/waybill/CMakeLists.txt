@@ -34,7 +34,7 @@ add_executable(waybill_command
   relay/relay_check.cpp
   relay/relay_job.cpp
   relay/relay_report.cpp
-  relay/relay_watch.cpp
+  relay/relay_monitoring_scope.cpp
   session.cpp
   stat_after_2038.cpp
   store/store_file.cpp
@@ -118,7 +118,7 @@ if(WAYBILL_WITH_BENCH)
   target_link_libraries(waybill_command PRIVATE waybill::bench)
 endif()
 if(WAYBILL_WITH_HANDLERS)
-  target_sources(waybill_command PRIVATE handlers/child_relay.cpp handlers/start_message.cpp handlers/status_answers.cpp)
+  target_sources(waybill_command PRIVATE handlers/child_relay.cpp handlers/start_message.cpp handlers/status_responder.cpp)
   target_compile_definitions(waybill_command PRIVATE WAYBILL_WITH_HANDLERS=1)
   target_link_libraries(waybill_command PRIVATE waybill_service_link)
 endif()

@@ -1,7 +1,7 @@
 #pragma once
 // The interface through which the code in common/ uses a SQLite, MySQL or PostgreSQL store.
 
-#include "common/claim/passed_rows.hpp"
+#include "common/claim/refused_row_state.hpp"
 #include "common/table.hpp"
 
 namespace waybill::backends {

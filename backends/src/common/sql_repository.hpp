@@ -18,7 +18,7 @@
 #include "common/times/time_zone.hpp"
 #include "common/times/zone_watch.hpp"
 #include "common/upkeep/block_rollup.hpp"
-#include "common/upkeep/due_rows.hpp"
+#include "common/upkeep/removable_row_finder.hpp"
 #include "reconcile/event_walk.hpp"
 #include "waybill/consuming_store.hpp"
 #include "waybill/detail/connection_pool.hpp"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "common/schema/table_facts.hpp"
-#include "log/seen_rows.hpp"
+#include "log/read_rows_summary.hpp"
 
 namespace waybill::logs {
 

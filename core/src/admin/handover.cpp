@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <array>
 
-#include "admin/delivery_access.hpp"
+#include "admin/subscription_deliveries.hpp"
 #include "waybill/detail/with_subscriptions.hpp"
 #include "waybill/health.hpp"
 #include "waybill/write_once.hpp"

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "admin/search.hpp"
-#include "control/cancel_watch.hpp"
+#include "control/late_cancel_detector.hpp"
 #include "subscriptions/inspection.hpp"
 #include "waybill/detail/unreadable_type.hpp"
 #include "waybill/health.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 // The search functions that the implementations of waybill/admin.hpp share.
 
-#include "admin/delivery_access.hpp"
+#include "admin/subscription_deliveries.hpp"
 #include "waybill/admin.hpp"
 #include "waybill/detail/text.hpp"
 #include "waybill/detail/with_subscriptions.hpp"

@@ -15,8 +15,8 @@
 #include <utility>
 
 #include "admin/search.hpp"
-#include "control/command_follower.hpp"
 #include "control/json_note.hpp"
+#include "control/operator_command_poller.hpp"
 #include "subscriptions/transaction.hpp"
 #include "waybill/health.hpp"
 #include "waybill/quoting.hpp"

@@ -5,7 +5,7 @@
 #include <deque>
 
 #include "relay/age_limit.hpp"
-#include "relay/judge.hpp"
+#include "relay/outcome_settler.hpp"
 #include "relay/route_window.hpp"
 
 namespace waybill {

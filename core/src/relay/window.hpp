@@ -11,7 +11,7 @@
 #include <mutex>
 #include <unordered_map>
 
-#include "relay/pace.hpp"
+#include "relay/delivery_time_average.hpp"
 #include "relay/throttle.hpp"
 #include "relay/window_load.hpp"
 #include "waybill/event_repository.hpp"

@@ -9,10 +9,10 @@
 #include <system_error>
 
 #include "rules/ruled_options.hpp"
-#include "runner/lost_answers.hpp"
 #include "runner/predecessors.hpp"
 #include "runner/route_worker.hpp"
 #include "runner/runner.hpp"
+#include "runner/unknown_commit_tracker.hpp"
 #include "waybill/detail/threads.hpp"
 #include "waybill/owner.hpp"
 #include "waybill/store_care.hpp"

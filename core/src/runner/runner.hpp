@@ -7,10 +7,10 @@
 #include <thread>
 #include <utility>
 
-#include "runner/drain_rounds.hpp"
+#include "runner/drain_coordinator.hpp"
 #include "runner/heartbeat.hpp"
 #include "runner/idle_workers.hpp"
-#include "runner/runner_entry.hpp"
+#include "runner/runner_registration.hpp"
 #include "runner/sharing.hpp"
 #include "waybill/detail/connection_pool.hpp"
 #include "waybill/detail/periodic_task.hpp"

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "control/command_follower.hpp"
+#include "control/operator_command_poller.hpp"
 #include "control/relay_registration.hpp"
 #include "service/source_threads.hpp"
 #include "waybill/detail/periodic_task.hpp"

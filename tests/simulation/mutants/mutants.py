@@ -11,7 +11,7 @@ import sys
 from dataclasses import dataclass, field
 
 RELAY = "core/src/relay/relay.cpp"
-JUDGE = "core/src/relay/judge.cpp"
+SETTLER = "core/src/relay/outcome_settler.cpp"
 BATCHES = "core/src/relay/batch_sender.cpp"
 WINDOW = "core/src/relay/window.cpp"
 ROUTE_WINDOW = "core/src/relay/route_window.cpp"
@@ -88,7 +88,7 @@ MUTANTS = [
     Mutant("the budget is one attempt too long", "books claim", "memory sqlite",
            [(LIFECYCLE, "state.retry_count >= state.max_retry_count ?",
              "state.retry_count >= state.max_retry_count + MUTANT ?"),
-            (JUDGE, "&& !makes_event_dead(event, outcome))", "&& (MUTANT || !makes_event_dead(event, outcome)))")],
+            (SETTLER, "&& !makes_event_dead(event, outcome))", "&& (MUTANT || !makes_event_dead(event, outcome)))")],
            [("WHEN retry_count + 1 < max_retry_count", "WHEN retry_count < max_retry_count"),
             ("AND retry_count < max_retry_count", "AND retry_count <= max_retry_count")]),
     Mutant("a claim takes events that are not due", "claim", "memory sqlite",
@@ -154,7 +154,7 @@ MUTANTS = [
            code=[(RELAY, "copy.push_back(token);", "if (!MUTANT || copy.empty()) copy.push_back(token);")],
            among=UNHINDERED),
     Mutant("an event that is given back loses its due time", "outcome",
-           code=[(JUDGE, "Command::release, event.next_retry_time,",
+           code=[(SETTLER, "Command::release, event.next_retry_time,",
                   "Command::release, MUTANT ? std::optional<Timestamp>{} : event.next_retry_time,")]),
     Mutant("an exception of the transport counts as delivered", "outcome", among=BATCHES_BREAK,
            code=[(BATCHES,
@@ -170,7 +170,7 @@ MUTANTS = [
   Duration left = budget;
   std::vector<Outcome> outcomes =""")]),
     Mutant("critical events are cancelled when dead", "outcome",
-           code=[(JUDGE, "!is_critical(options, event_type)",
+           code=[(SETTLER, "!is_critical(options, event_type)",
                   "(MUTANT || !is_critical(options, event_type))")]),
     Mutant("outcomes are forgotten when the store fails", "drain shutdown busy loop invariant",
            code=[(RELAY, "exchanged = repository_.exchange(outcomes, request);", """{

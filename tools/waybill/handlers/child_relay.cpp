@@ -14,7 +14,7 @@
 
 #include "config/route_arguments.hpp"
 #include "handlers/start_message.hpp"
-#include "handlers/status_answers.hpp"
+#include "handlers/status_responder.hpp"
 #include "output/json_text.hpp"
 #include "store/store_setup.hpp"
 #include "verb.hpp"

@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "metrics/prometheus.hpp"
-#include "server/sparse_log.hpp"
+#include "server/rate_limited_log.hpp"
 #include "waybill/error.hpp"
 #include "waybill/event_repository.hpp"
 

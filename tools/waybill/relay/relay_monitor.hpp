@@ -9,7 +9,7 @@
 #include "metrics/store_figures.hpp"
 #include "metrics/watch_pages.hpp"
 #include "relay/relay_dashboard.hpp"
-#include "relay/relay_watch.hpp"
+#include "relay/relay_monitoring_scope.hpp"
 #include "server/http_server.hpp"
 
 namespace waybill::cli {

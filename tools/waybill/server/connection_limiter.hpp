@@ -10,7 +10,7 @@
 
 #include "server/eviction.hpp"
 #include "server/http_server.hpp"
-#include "server/sparse_log.hpp"
+#include "server/rate_limited_log.hpp"
 
 namespace waybill::server {
 

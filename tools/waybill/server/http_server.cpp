@@ -22,8 +22,8 @@
 
 #include "server/connection_limiter.hpp"
 #include "server/epoll_wakeup.hpp"
+#include "server/rate_limited_log.hpp"
 #include "server/sockets.hpp"
-#include "server/sparse_log.hpp"
 #include "server/spool.hpp"
 #include "server/workers.hpp"
 #include "waybill/error.hpp"

@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "amqp/amqp_connection.hpp"
-#include "amqp/amqp_place.hpp"
+#include "amqp/amqp_read_position.hpp"
 #include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/log_place.hpp"
+#include "broker/partition_position.hpp"
 #include "kafka/kafka_api.hpp"
 
 namespace waybill::brokers {

@@ -1,5 +1,6 @@
 // Decides where a Kafka partition is read from after a restart, and detects from the first record whether the topic
-// was recreated or retention has removed unread records. broker/log_place.hpp explains why an offset is not enough.
+// was recreated or retention has removed unread records. broker/partition_position.hpp explains why an offset is not
+// enough.
 
 #include "kafka/partition_reader.hpp"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/log_place.hpp"
+#include "broker/partition_position.hpp"
 
 namespace waybill::brokers {
 

@@ -7,7 +7,7 @@
 #include "broker/checkpoint_text.hpp"
 #include "broker/client_support.hpp"
 #include "nats/nats_connection.hpp"
-#include "nats/nats_place.hpp"
+#include "nats/nats_read_position.hpp"
 
 namespace waybill::brokers {
 namespace {

@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-#include "broker/log_place.hpp"
+#include "broker/partition_position.hpp"
 #include "rocketmq/remoting.hpp"
 
 namespace waybill::brokers::rocketmq {

@@ -27,11 +27,11 @@ waybill_library(sources SOURCES
   message_reader.cpp
   message_sink.cpp
   reread.cpp
-  row_numbers.cpp
+  row_event_number_assigner.cpp
   row_sink.cpp
   source_health.cpp
   straight_log_consumer.cpp
-  undelivered.cpp
+  undelivered_batches.cpp
   unreadable.cpp)
 waybill_sources_in(waybill_sources ../input byte_source calendar compression encoding event_reader input_file
   json_framing read_ahead spelling table_framing table_rows)

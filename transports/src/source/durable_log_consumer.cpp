@@ -2,7 +2,7 @@
 // log. log_consumer.hpp explains the terms.
 
 #include "source/log_consumer.hpp"
-#include "source/undelivered.hpp"
+#include "source/undelivered_batches.hpp"
 #include "waybill/detail/notes.hpp"
 #include "waybill/detail/source_notes.hpp"
 

@@ -130,7 +130,7 @@ class LogConsumer : public brokers::IConsumer {
 /// Makes the consumer for a store that keeps its events and the position through a crash.
 [[nodiscard]] std::unique_ptr<LogConsumer> make_durable_consumer(LogConsumer::Dependencies setting);
 /// Makes the consumer for any other store, such as one in memory.
-[[nodiscard]] std::unique_ptr<LogConsumer> make_buffer_only_consumer(LogConsumer::Dependencies setting);
+[[nodiscard]] std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting);
 
 /// Returns the identity of a new reader for this store, which has this `origin`.
 [[nodiscard]] LogFeed new_reader_identity(IEventRepository& store, std::string origin);

@@ -61,13 +61,13 @@ void DurablePositions::note_reported(LogProgress delivered, Duration now) {
   reported_at_ = now;
 }
 
-void BufferOnlyPositions::note_delivered(const LogProgress& delivered) {
+void StraightPositions::note_delivered(const LogProgress& delivered) {
   assert(is_at_or_before(delivered_, delivered) && is_at_or_before(delivered, stored()));
   delivered_ = delivered;
   assert_positions_in_order();
 }
 
-void BufferOnlyPositions::note_deleted() {
+void StraightPositions::note_deleted() {
   // These rows have already waited one pause for their deletion. A second pause before the save would double the number
   // of events that a crash repeats.
   if (deleted_.rows != delivered_.rows) make_save_due();

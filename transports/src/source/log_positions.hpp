@@ -89,9 +89,9 @@ class DurablePositions final : public LogPositions {
 
 /// The positions for a store that is only a buffer, where an event is safe once it is delivered. With delete_after its
 /// row must also be deleted, because no later run would find the row again: `safe <= delivered <= stored`.
-class BufferOnlyPositions final : public LogPositions {
+class StraightPositions final : public LogPositions {
  public:
-  explicit BufferOnlyPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
+  explicit StraightPositions(bool deletes_rows) : deletes_rows_(deletes_rows) {}
   [[nodiscard]] const LogProgress& safe() const noexcept override { return deletes_rows_ ? deleted_ : delivered_; }
 
   void note_delivered(const LogProgress& delivered);

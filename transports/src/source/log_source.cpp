@@ -26,7 +26,7 @@ SourceKind log_source_kind(std::shared_ptr<const IChangeLog> log) {
                   .read = read_row};
   kind.open = [log = std::move(log)](MessageSink& sink, const SourceContext& context, std::string origin,
                                      auto&& /*checkpoint*/) {
-    const auto make = sink.is_durable() ? make_durable_consumer : make_buffer_only_consumer;
+    const auto make = sink.is_durable() ? make_durable_consumer : make_straight_consumer;
     return make({log, sink, context, std::move(origin)});
   };
   // Events that became due while no source ran may have been cancelled meanwhile, so they wait until their rows are

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "source/log_rows.hpp"
-#include "source/row_numbers.hpp"
+#include "source/row_event_number_assigner.hpp"
 #include "source/source_kind.hpp"
 #include "waybill/consuming_store.hpp"
 

@@ -6,7 +6,7 @@
 
 #include "source/buffered_events.hpp"
 #include "source/log_consumer.hpp"
-#include "source/undelivered.hpp"
+#include "source/undelivered_batches.hpp"
 #include "waybill/detail/wording.hpp"
 
 namespace waybill::input {
@@ -18,9 +18,9 @@ namespace {
 /// A store in memory delivers only while the ReaderLease is valid. If another relay has read the log meanwhile, that
 /// relay has sent the same events and newer ones. This one then discards its buffer and starts again, as a new process
 /// would.
-class BufferOnlyLogConsumer final : public LogConsumer {
+class StraightLogConsumer final : public LogConsumer {
  public:
-  explicit BufferOnlyLogConsumer(Dependencies setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
+  explicit StraightLogConsumer(Dependencies setting) : LogConsumer(std::move(setting), PositionKeeper::log) {
     if (deletes_rows()) rows_to_delete_.emplace(sink().undecorated_store(), settings().buffer);
     if (!purges_events()) return;
     BufferedEvents& buffered = buffered_events_.emplace(sink().undecorated_store(), sink().source());
@@ -102,7 +102,7 @@ class BufferOnlyLogConsumer final : public LogConsumer {
       warn(sink().source() + ": " + why +
            "; the events in memory are dropped here, and will be read from the log again");
     buffer_state_ = BufferState::dropping;
-    positions_ = BufferOnlyPositions{deletes_rows()};
+    positions_ = StraightPositions{deletes_rows()};
     undelivered_.clear();
     if (rows_to_delete_) rows_to_delete_.emplace(sink().undecorated_store(), settings().buffer);
     has_refused_row_ = false;
@@ -169,7 +169,7 @@ class BufferOnlyLogConsumer final : public LogConsumer {
 
   void warn(const std::string& text) const { context().log(LogLevel::warning, text); }
 
-  BufferOnlyPositions positions_{deletes_rows()};
+  StraightPositions positions_{deletes_rows()};
   UndeliveredBatches undelivered_{sink().undecorated_store(), settings().buffer};  ///< It has an entry for each batch.
   std::optional<RowsOfPurgedEvents> rows_to_delete_;
   Duration rows_last_deleted_at_{};
@@ -184,8 +184,8 @@ class BufferOnlyLogConsumer final : public LogConsumer {
 
 }  // namespace
 
-std::unique_ptr<LogConsumer> make_buffer_only_consumer(LogConsumer::Dependencies setting) {
-  return std::make_unique<BufferOnlyLogConsumer>(std::move(setting));
+std::unique_ptr<LogConsumer> make_straight_consumer(LogConsumer::Dependencies setting) {
+  return std::make_unique<StraightLogConsumer>(std::move(setting));
 }
 
 }  // namespace waybill::input

@@ -20,7 +20,7 @@
 #include <thread>
 #include <vector>
 
-#include "zmq/frame_meter.hpp"
+#include "zmq/frame_size_parser.hpp"
 #include "zmq/stream_socket.hpp"
 #include "zmq/zmq_api.hpp"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "common/claim/new_event_cursor.hpp"
-#include "common/claim/passed_rows.hpp"
+#include "common/claim/refused_row_state.hpp"
 #include "waybill/byte_budget.hpp"
 #include "waybill/endpoint.hpp"
 #include "waybill/event_repository.hpp"

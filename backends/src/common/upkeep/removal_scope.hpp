@@ -1,6 +1,6 @@
 #pragma once
 // Narrows the queries of a purge or an archive to a range of primary keys, so that they read only the part of the table
-// in which RemovableRowFinder (due_rows.hpp) has found old events.
+// in which RemovableRowFinder (removable_row_finder.hpp) has found old events.
 
 #include "common/table.hpp"
 

@@ -6,9 +6,9 @@
 #include <map>
 
 #include "mysql/log/binlog_events.hpp"
-#include "mysql/log/binlog_place.hpp"
+#include "mysql/log/binlog_position.hpp"
 #include "mysql/log/binlog_statements.hpp"
-#include "mysql/log/held_events.hpp"
+#include "mysql/log/transaction_event_buffer.hpp"
 #include "waybill/time.hpp"
 
 namespace waybill::mysql {

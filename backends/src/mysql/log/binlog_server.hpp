@@ -6,7 +6,7 @@
 // and the slot's lock is a GET_LOCK() lock that keeps a second reader of that source out.
 
 #include "log/log_reader.hpp"
-#include "mysql/log/binlog_place.hpp"
+#include "mysql/log/binlog_position.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {

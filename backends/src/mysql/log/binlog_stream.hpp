@@ -5,7 +5,7 @@
 #include <mutex>
 #include <thread>
 
-#include "mysql/log/binlog_place.hpp"
+#include "mysql/log/binlog_position.hpp"
 #include "mysql/mysql_connection.hpp"
 
 namespace waybill::mysql {

@@ -1,6 +1,6 @@
 // Writes and parses a consumer's position in Kafka partitions or RocketMQ queues as the text of a checkpoint.
 
-#include "broker/log_place.hpp"
+#include "broker/partition_position.hpp"
 
 #include "broker/checkpoint_text.hpp"
 

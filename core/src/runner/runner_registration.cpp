@@ -1,7 +1,7 @@
 // Registers a RelayRunner in the store's list of relays, and removes it at the end. Write-once relays read that list to
 // find out whether another relay may take the same events.
 
-#include "runner/runner_entry.hpp"
+#include "runner/runner_registration.hpp"
 
 #include "runner/predecessors.hpp"
 #include "write_once/shared.hpp"

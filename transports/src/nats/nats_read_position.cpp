@@ -1,6 +1,7 @@
-// Tracks a JetStream consumer's position, and detects messages that were removed unread. nats_place.hpp explains how.
+// Tracks a JetStream consumer's position, and detects messages that were removed unread. nats_read_position.hpp
+// explains how.
 
-#include "nats/nats_place.hpp"
+#include "nats/nats_read_position.hpp"
 
 #include <algorithm>
 

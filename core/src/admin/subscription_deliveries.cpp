@@ -1,7 +1,7 @@
 // Implements SubscriptionDeliveries, through which the operator's commands list, retry, cancel and replay the
 // deliveries of events to subscriptions.
 
-#include "admin/delivery_access.hpp"
+#include "admin/subscription_deliveries.hpp"
 
 #include <algorithm>
 

@@ -2,7 +2,7 @@
 // here). It walks the table by primary key, and remembers the oldest finish time in each range of keys so that it can
 // skip ranges with nothing due.
 
-#include "common/upkeep/due_rows.hpp"
+#include "common/upkeep/removable_row_finder.hpp"
 
 #include <limits>
 

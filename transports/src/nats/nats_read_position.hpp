@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "nats/nats_group.hpp"
+#include "nats/nats_durable_consumer.hpp"
 
 namespace waybill::brokers {
 

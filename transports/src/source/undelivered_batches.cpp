@@ -1,7 +1,7 @@
 // Tracks which batches from a database's log still have undelivered events in the store, and so up to which position in
 // the log everything is delivered. It also purges the finished events from a store in memory.
 
-#include "source/undelivered.hpp"
+#include "source/undelivered_batches.hpp"
 
 #include <algorithm>
 

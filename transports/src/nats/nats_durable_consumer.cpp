@@ -1,6 +1,6 @@
 // Finds, creates and queries the durable JetStream consumer (the "group") that a URL names, and its stream.
 
-#include "nats/nats_group.hpp"
+#include "nats/nats_durable_consumer.hpp"
 
 #include <algorithm>
 

@@ -2,7 +2,7 @@
 // no cost. The result is a settlement, the change to record in the store. Outcomes are also reported to the route's
 // gate (its flow control and rate limit), to metrics and to the log.
 
-#include "relay/judge.hpp"
+#include "relay/outcome_settler.hpp"
 
 #include <algorithm>
 #include <utility>

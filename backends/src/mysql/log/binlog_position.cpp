@@ -1,7 +1,7 @@
 // Parses, prints and compares places in a MySQL or MariaDB binary log: a file with an offset, and a set of global
 // transaction ids (GTIDs).
 
-#include "mysql/log/binlog_place.hpp"
+#include "mysql/log/binlog_position.hpp"
 
 #include <algorithm>
 #include <bit>

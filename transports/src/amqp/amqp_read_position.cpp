@@ -1,6 +1,7 @@
-// Finds a consumer's position in a RabbitMQ stream again, and detects lost messages. amqp_place.hpp explains how.
+// Finds a consumer's position in a RabbitMQ stream again, and detects lost messages. amqp_read_position.hpp explains
+// how.
 
-#include "amqp/amqp_place.hpp"
+#include "amqp/amqp_read_position.hpp"
 
 #include <ctime>
 

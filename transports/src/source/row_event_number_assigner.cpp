@@ -2,7 +2,7 @@
 // the same key. A row's "home", or table epoch, identifies its table and the period since that table was last
 // emptied, so two rows with the same key and different homes are different rows.
 
-#include "source/row_numbers.hpp"
+#include "source/row_event_number_assigner.hpp"
 
 #include <array>
 #include <deque>

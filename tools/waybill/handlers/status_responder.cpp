@@ -1,6 +1,6 @@
 // Answers the status requests of a service with handlers with the health verdict, which the service's probes use.
 
-#include "handlers/status_answers.hpp"
+#include "handlers/status_responder.hpp"
 
 #include <future>
 #include <nlohmann/json.hpp>

@@ -1,7 +1,7 @@
 // Finds the events that may still arrive although an operator has cancelled them, because a relay had already taken
 // them without changing their rows. The cancel command warns of these "late cancels".
 
-#include "control/cancel_watch.hpp"
+#include "control/late_cancel_detector.hpp"
 
 #include <algorithm>
 #include <thread>

@@ -1,7 +1,7 @@
 // Decides when a drain (delivering all that is due and then exiting) is over. Workers that find nothing wait for each
 // other, and end only after a round of full scans in which none of them has made progress.
 
-#include "runner/drain_rounds.hpp"
+#include "runner/drain_coordinator.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 // Connects a running relay to its monitors: the metrics endpoint, OpenTelemetry, and systemd's watchdog.
 
-#include "relay/relay_watch.hpp"
+#include "relay/relay_monitoring_scope.hpp"
 
 #include <algorithm>
 #include <utility>
