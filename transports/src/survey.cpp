@@ -37,7 +37,9 @@ bool is_meant_as_option(std::string_view parameter, std::span<const OptionSpec> 
   }
 }
 
-/// Works on the text, because the receiver's parameters must keep their escapes, and may be repeated.
+/// Parses a pasted HTTP URL. Its query may mix Waybill's options with parameters that are meant for the receiver,
+/// and the latter are moved into the option `query`. It works on the text, because they must keep their escapes, and
+/// may be repeated.
 Url move_receiver_params_to_query(std::string_view text, std::span<const OptionSpec> specs,
                                   std::vector<Finding>& findings) {
   std::string ours{detail::cut_word(text, '?')};
@@ -152,6 +154,7 @@ DestinationSurvey survey_destination(std::string_view text, bool has_topic, Open
     if (level != LogLevel::info)
       survey.findings.push_back({Finding::Level::warning, "destination", std::string{line}, {}});
   };
+  // The registry has trial transports, which check the options and files as the real ones do, and are never used.
   (void)registry.open(survey.url, context);
   survey.findings.insert(survey.findings.begin(), probe_destination(url));
   if (survey.findings.front().level == Finding::Level::ok)

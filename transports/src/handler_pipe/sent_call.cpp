@@ -1,4 +1,13 @@
-// The life cycle of one call to a service with handlers. sent_call.hpp lists its stages.
+// Follows one "call" from its sending to its end. A call is a batch of events that the relay sends over a pipe to its
+// parent process (the "service"), whose handlers work through them in order. Each answer of the service says how many
+// of the events have succeeded so far. docs/contributing/handlers.md describes the protocol.
+//
+// A call that does not end soon passes through these stages:
+// - Trimmed, after kSlowCallThreshold, if it has several events. The service begins no more of them, and once it has
+//   answered, the unstarted ones go back to the relay's window of claimed events, for other calls.
+// - Cancelled, at `deadline_` or when the relay stops. `deadline_` then becomes the time limit for the
+//   service's answer.
+// - Abandoned, if there is no final answer by then. The relay stops waiting, and OpenCalls keeps any late outcome.
 
 #include "handler_pipe/sent_call.hpp"
 
@@ -55,7 +64,8 @@ bool SentCall::process_answers(IWindow& window, Clock::time_point now) {
   return false;
 }
 
-// After any answer, only the event that follows the handled ones may still run.
+/// Ends as delivered the events that have succeeded since the previous answer. After any answer, only the event that
+/// follows the handled ones may still run, so those behind it go back to the window.
 void SentCall::end_handled_deliveries(const CallAnswer& answer, IWindow& window) {
   const std::size_t succeeded =
       std::min(answer.handled - std::min(answer.handled, handled_events_), deliveries_.size());
@@ -72,6 +82,8 @@ void SentCall::cancel(CancelReason why, Clock::time_point now) {
   service_.pipes.write(cancel_message(id_));
 }
 
+/// Closes the call, or abandons it if it has no final answer. The first unhandled event gets the failure, if there is
+/// one, and all others go back to the window.
 void SentCall::finish(const std::optional<CallAnswer>& answer, IWindow& window) {
   if (answer && answer->is_final) {
     service_.calls.close(id_);

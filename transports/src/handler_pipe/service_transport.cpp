@@ -1,5 +1,11 @@
 // The transport that delivers events to handlers in another process, the "service" that started this relay.
 // docs/contributing/handlers.md describes the protocol.
+//
+// Events travel in "calls". A call is one message with several events, which the service handles in order; SentCall
+// follows it until it ends. The events come from the relay's window (IWindow), which holds the claimed events and hands
+// them out in the order of each aggregate. OpenCalls (`service_.calls`) is shared by all workers. It records the
+// service's answers, and limits how many calls run at once. A call that the relay has stopped waiting for is
+// "abandoned", and keeps its slot until the service ends it.
 
 #include "handler_pipe/service_transport.hpp"
 
@@ -49,6 +55,8 @@ class ServiceTransport final : public ITransport, private ISender {
   void wake() noexcept override { service_.calls.wake(); }
 
   void advance(IWindow& window, Duration wait) override {
+    // The version counts the changes of OpenCalls. It is read first, so that an answer which arrives before the wait
+    // begins still ends that wait.
     const std::uint64_t seen = service_.calls.version();
     const bool has_ended_some = process_answers(window);
     const bool waits_for_room = begin_calls(window);
@@ -94,7 +102,8 @@ class ServiceTransport final : public ITransport, private ISender {
         std::clamp<std::size_t>(was_quick ? std::max(events_per_call_, 2 * handled) : handled, 1, kMaxEventsPerCall);
   }
 
-  /// Returns whether an event is ready, and waits only because abandoned calls or other workers have the slots.
+  /// Opens a call for each free slot, fills the calls with ready events, and sends them. Returns whether an event is
+  /// ready, and waits only because abandoned calls or other workers have the slots.
   bool begin_calls(IWindow& window) {
     if (const std::string outage = service_.calls.outage(); !outage.empty()) {
       end_all_as_unavailable(window, outage);
@@ -131,7 +140,8 @@ class ServiceTransport final : public ITransport, private ISender {
     return false;
   }
 
-  /// Returns whether the draft has got one more event.
+  /// Adds one more event to the draft: if possible the "follower", which is the next event of the same aggregate as the
+  /// draft's last one, and otherwise any that is ready. Returns whether it has added one.
   bool try_add_event(UnsentCall& draft, IWindow& window) {
     if (draft.deliveries.size() >= events_per_call_ || draft.message.size() >= kCallSizeThresholdBytes) return false;
     if (BegunEvent* follower = window.begin_follower(*draft.deliveries.back())) {
@@ -141,6 +151,8 @@ class ServiceTransport final : public ITransport, private ISender {
     return add_next_ready_event(draft, window);
   }
 
+  /// Adds the next ready event that needs a handler, and ends those before it that need none. Returns false if the
+  /// window has no such event.
   bool add_next_ready_event(UnsentCall& draft, IWindow& window) {
     while (BegunEvent* next = window.begin_next()) {
       std::optional<Outcome> outcome = add(*next, draft);
@@ -151,11 +163,12 @@ class ServiceTransport final : public ITransport, private ISender {
     return false;
   }
 
-  /// Returns the outcome of an event that is not to be given to a handler.
+  /// Adds the event to the draft and returns nullopt. If the event is not to be given to a handler, it returns the
+  /// event's outcome instead: its type has no handler, an abandoned call has or had it, or it can't be encoded.
   std::optional<Outcome> add(BegunEvent& delivery, UnsentCall& draft) const {
     const Event& event = *delivery.event;
     const std::set<std::string>& types = service_.handlers.types;
-    // Claims pass over such events, but a store need not heed that.
+    // The relay asks the store only for types that have a handler, but a store may ignore that filter.
     if (!types.contains(event.event_type) && !types.contains("*")) {
       Outcome outcome = Outcome::unavailable(std::string{"the service has "} + error_marks::kNoHandlerFor +
                                              " the type '" + printable_line(event.event_type) + "', and none for '*'");

@@ -1,6 +1,10 @@
 // Makes a receiver's answer safe to store as a failure reason. Receivers often echo the request, with its secrets and
 // payload, in another encoding. So both texts are normalized (escapes decoded, blanks dropped, lower case), and each
 // stretch of the answer that also occurs in the request is replaced by `***`.
+//
+// MaskedAnswer keeps the first kHead bytes of the answer in `text_`, and their normalized form in `normalized_text_`.
+// For each normalized byte, `source_ranges_` says which bytes of `text_` it came from, and `is_byte_masked_` whether
+// hide_secret() or hide_body() has found it in the request. shown() then maps the masked bytes back to `text_`.
 
 #include "http/answer_text.hpp"
 
@@ -43,6 +47,8 @@ struct DecodedEscape {
   std::string decoded;
 };
 
+/// Decodes `\uXXXX`, or a surrogate pair of two such escapes. `\n`, `\r` and `\t` are blanks and decode to nothing. Of
+/// any other escape only the backslash is dropped.
 DecodedEscape backslash_escape(std::string_view text) {
   if (text.size() > 1 && (text[1] == 'n' || text[1] == 'r' || text[1] == 't')) return {2, {}};
   const int code = text.starts_with("\\u") ? hex_at(text, 2, 4) : -1;
@@ -114,12 +120,13 @@ class SubstringIndex {
       slot_of(&text[at]).end = static_cast<std::uint16_t>(at + kMatchWindowBytes);
   }
 
-  /// Forgets those that the other text does not have.
+  /// Narrows the set to the substrings that also occur in `other`.
   void retain_substrings_of(std::string_view other) {
     for (Slot& slot : slots_) slot.is_in_other_text = false;
     for (std::size_t at = 0; at + kMatchWindowBytes <= other.size(); ++at) slot_of(&other[at]).is_in_other_text = true;
   }
 
+  /// Returns whether the set has the "run" of kMatchWindowBytes bytes that begins at this address.
   [[nodiscard]] bool has(const char* run) {
     const Slot& slot = slot_of(run);
     return slot.end != 0 && slot.is_in_other_text;
@@ -146,7 +153,9 @@ class SubstringIndex {
   std::vector<Slot> slots_;
 };
 
-/// Accepts a key like `shipping_address_line_2`, which tells what is wrong, but not an id or address used as a key.
+/// Returns whether the matched text is only the name of a member of the request's body, and so may be shown. A name
+/// like `shipping_address_line_2` tells what is wrong. One with more than two digits or with other punctuation than `_`
+/// and `-` may be an id or an address that is used as a key, and does not count.
 bool is_json_key_of_body(std::string_view text, std::string_view body) {
   const auto fits = [](char c) { return is_alnum(c) || c == '_' || c == '-'; };
   return std::all_of(text.begin(), text.end(), fits) && std::count_if(text.begin(), text.end(), is_digit) <= 2 &&
@@ -186,7 +195,8 @@ std::string iconv_name_of_charset(const std::string& charset) {
   return is_windows && number.starts_with("125") ? "CP" + number : "";
 }
 
-/// A character that the end cuts in two is left out.
+/// Converts from the character set `from`. An invalid character becomes `?`, and one that the end cuts in two is left
+/// out. If iconv lacks the converter, the bytes are returned unchanged.
 std::string converted_to_utf8(std::string bytes, const std::string& from) {
   iconv_t converter = ::iconv_open("UTF-8", from.c_str());
   if (reinterpret_cast<std::intptr_t>(converter) == -1) return bytes;
@@ -245,10 +255,14 @@ bool MaskedAnswer::is_whole_word(std::size_t at, std::size_t size) const {
   return (begin == 0 || !answer::is_alnum(text_[begin - 1])) && (end == text_.size() || !answer::is_alnum(text_[end]));
 }
 
+/// Returns for each byte of `normalized_text_` whether it lies in a match with `sent`, which is normalized too. If both
+/// have kMatchWindowBytes bytes, any common substring of that length is a match. Otherwise all of `sent` must occur,
+/// and it must have at least `shortest` bytes.
 std::vector<bool> MaskedAnswer::bytes_matching(std::string_view sent, std::size_t shortest) const {
   std::vector<bool> marks(normalized_text_.size());
   if (sent.size() >= answer::kMatchWindowBytes && normalized_text_.size() >= answer::kMatchWindowBytes) {
-    const bool is_longer = sent.size() > normalized_text_.size();  // a body may have any size
+    // The shorter of the two texts is indexed, because a request's body may have any size.
+    const bool is_longer = sent.size() > normalized_text_.size();
     answer::SubstringIndex runs(is_longer ? std::string_view{normalized_text_} : sent);
     if (is_longer) runs.retain_substrings_of(sent);
     for (std::size_t at = 0; at + answer::kMatchWindowBytes <= normalized_text_.size(); ++at)
@@ -269,7 +283,7 @@ void MaskedAnswer::mask_occurrences(std::string_view piece, std::size_t shortest
   const std::vector<bool> marks = bytes_matching(sent, shortest);
   for (std::size_t at = 0; at < marks.size(); ++at)
     if (marks[at]) is_byte_masked_[at] = true;
-  // The cut may have left too little of it to be found.
+  // A truncated answer may end with the first few bytes of the piece, too few to have matched above.
   for (std::size_t size = 2; is_truncated_ && size < std::min(sent.size(), answer::kMatchWindowBytes); ++size)
     if (normalized_text_.ends_with(std::string_view{sent}.substr(0, size)))
       std::fill(is_byte_masked_.end() - static_cast<std::ptrdiff_t>(size), is_byte_masked_.end(), true);
@@ -278,7 +292,8 @@ void MaskedAnswer::mask_occurrences(std::string_view piece, std::size_t shortest
 void MaskedAnswer::hide_secret(std::string_view secret) {
   if (normalized_text_.size() < answer::kMinWholeWordMatchBytes) return;
   mask_occurrences(secret, answer::kMinWholeWordMatchBytes);
-  // A receiver names the KEY of `Bearer KEY`, `code=KEY` and `session=KEY; lang=en` by itself.
+  // A receiver may quote only the KEY of `Bearer KEY`, `code=KEY` or `session=KEY; lang=en`, so each word after a blank
+  // or `=` is masked on its own too.
   secret.remove_prefix(std::min(secret.find_first_not_of(' '), secret.size()));
   for (std::size_t mark = secret.find_first_of(" ="); mark != answer::kNotFound; mark = secret.find_first_of(" =")) {
     secret.remove_prefix(mark + 1);
@@ -293,6 +308,8 @@ void MaskedAnswer::hide_body(std::string_view body) {
   const std::string sent = answer::normalized_for_matching(body);
   const std::vector<bool> marks = bytes_matching(sent, answer::kMinSubstringMatchBytes);
   constexpr std::string_view kPunctuation = "{}[],:\"";
+  // Each stretch of matching bytes is masked without the JSON punctuation at its ends, unless it is just
+  // a member's name.
   for (std::size_t begin = 0, end = 0; begin < marks.size(); begin = std::max(end, begin + 1)) {
     for (end = begin; end < marks.size() && marks[end];) ++end;
     std::string_view match = std::string_view{normalized_text_}.substr(begin, end - begin);

@@ -21,7 +21,8 @@ void require_readable_file(const std::string& file, const char* option) {
   if (!file.empty() && !std::ifstream(file)) throw ConfigError(std::string(option) + ": can't read '" + file + "'");
 }
 
-/// Reads it as libcurl will for each request. The message leaves it out: a mistyped one has its password anywhere.
+/// Parses the proxy's URL as libcurl will for each request. The error does not quote the URL, because in a mistyped one
+/// the password may be anywhere.
 void require_valid_proxy(const std::string& proxy) {
   if (proxy.empty()) return;
   constexpr std::array<std::string_view, 7> kSchemes{"http",    "https",  "socks",  "socks4",
@@ -45,6 +46,8 @@ void require_usable_files_and_proxy(const HttpOptions& options) {
   require_valid_proxy(options.proxy);
 }
 
+/// The key has each file's path, modification time and size. Clients share connections only if their keys are equal, so
+/// a certificate that was replaced on disk gives new connections.
 std::string key_of_tls_files(const HttpOptions& options) {
   std::string key;
   for (const std::string* file : {&options.ca_file, &options.client_cert_file, &options.client_key_file}) {
@@ -66,11 +69,13 @@ std::vector<std::string> secrets_in_requests(const HttpOptions& options) {
   std::vector<std::string_view> of_address = secrets_of_url(target);
   of_address.emplace_back(options.query);
   for (std::string_view secret : of_address)
-    while (!secret.empty()) {  // piece by piece, as {topic} and the like are filled in
+    // The secret is split at `&` and at placeholders such as {topic}, because only the text between them is the same
+    // in every request.
+    while (!secret.empty()) {
       secrets.emplace_back(secret.substr(0, secret.find_first_of("{&")));
       secret.remove_prefix(std::min(secret.find_first_of("}&"), secret.size() - 1) + 1);
     }
-  // A user that stands for a token is hidden together with its password, and may be named alone.
+  // If redact_url() hides the user name too, that name is really a token, which a receiver may quote on its own.
   if (redact_url(target).find("//***@") != std::string::npos) secrets.push_back(options.target.user);
   return secrets;
 }

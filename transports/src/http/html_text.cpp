@@ -48,6 +48,7 @@ std::string consume_character_reference(std::string_view& text) {
   if (name.size() > 1 && name.front() == '#') {
     const bool is_hex = lower(name[1]) == 'x';
     const auto code = detail::parse_number<std::uint16_t>(name.substr(is_hex ? 2 : 1), is_hex ? 16 : 10);
+    // The code is written into a JSON escape as four hex digits, so that json_unquote() encodes it as UTF-8.
     std::string escape = R"("\u0000")";
     for (unsigned rest = code.value_or(0), at = 6; rest != 0; rest /= 16) escape[at--] = "0123456789abcdef"[rest % 16];
     if (code >= ' ' && (code < 0xD800 || code > 0xDFFF)) meaning = json_unquote(escape);
@@ -103,6 +104,7 @@ std::string words_of_html(std::string_view page) {
     }
   }
   html::append_single_space(body);
+  // The title goes first, unless the body repeats it.
   return body.find(title) == std::string::npos ? title + body : body;
 }
 

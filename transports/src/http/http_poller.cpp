@@ -1,4 +1,7 @@
 // An event loop over libcurl's multi_socket interface: libcurl names the sockets and timers, and poll() waits for them.
+//
+// A Pool is one multi handle. Its sockets are kept in `poll_descriptors_`, after the eventfd that wake() writes to. The
+// parallel vector `pool_of_descriptor_` has the pool of each socket, and null for the eventfd.
 
 #include "http/http_poller.hpp"
 
@@ -46,6 +49,8 @@ int HttpPoller::Pool::on_timer(CURLM* /*handle*/, long milliseconds, void* self)
   return 0;
 }
 
+/// Lets libcurl act on a socket or a timeout, and calls the Listener of each request that has ended. Returns whether
+/// there was one.
 bool HttpPoller::Pool::run_socket_action(curl_socket_t socket, int events) {
   int count = 0;
   curl_multi_socket_action(handle_, socket, events, &count);
@@ -74,6 +79,7 @@ HttpPoller::~HttpPoller() {
 
 std::shared_ptr<HttpPoller::Pool> HttpPoller::pool(const std::string& key, std::size_t most_connections) {
   if (const auto found = pools_.find(key); found != pools_.end()) return found->second;
+  // Pools that no client holds any more are closed here, on the poller's thread.
   std::erase_if(pools_, [](const auto& one) { return one.second.use_count() == 1; });
   return pools_.emplace(key, std::make_shared<Pool>(*this, most_connections)).first->second;
 }

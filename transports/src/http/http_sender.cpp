@@ -1,5 +1,9 @@
 // Delivers events as HTTP requests, one for each event and several at once. judge() (http_outcome.hpp) turns each
 // answer into an outcome.
+//
+// The events come from the relay's window (IWindow), which hands out the claimed events that may begin and takes
+// their outcomes. Each request occupies one of `concurrency` slots. The slot's index is the tag that HttpClient
+// returns with the answer.
 
 #include "http/http_sender.hpp"
 
@@ -39,6 +43,7 @@ void HttpSender::await_answer(IWindow& window, Duration wait) {
   if (const std::optional<Ended> ended = client_.next(wait)) {
     end_delivery_with_response(window, *ended);
   } else if (client_.idle()) {
+    // No answer and no request left means that the delivery was interrupted, and the client has dropped them all.
     for (BegunEvent* const delivery : delivery_by_slot_)
       if (delivery != nullptr) window.end(*delivery, Outcome::not_attempted("the relay stopped"));
     abandon();

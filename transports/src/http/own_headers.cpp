@@ -30,7 +30,8 @@ std::string lowercase_header_name_of(std::string_view line) {
   return name;
 }
 
-/// Each glob must be followed by a blank. `_` is matched as `-`, because servers that follow CGI confuse the two.
+/// Returns whether the line's header name matches one of the globs. Each glob, even the last, must be followed by a
+/// blank. `_` is matched as `-`, because servers that follow CGI confuse the two.
 bool header_name_matches_any(std::string_view globs, std::string_view line) {
   std::string name = lowercase_header_name_of(line);
   std::replace(name.begin(), name.end(), '_', '-');
@@ -94,6 +95,8 @@ OwnHeaders::OwnHeaders(const HttpOptions& options) {
     if (!is_header_line(line)) throw ConfigError(which + " is not of the form 'Name: value'");
     // With a wrong Content-Length, the rest of a body would be read as the next request.
     if (lowercase_header_name_of(line) == "content-length") throw ConfigError(which + ": " + conflict_of_header(line));
+    // The line is split into parts, each a text and the placeholder after it. `X-Id: {topic}!` becomes the part `X-Id:
+    // ` with {topic}, and the part `!` without one.
     std::vector<TextAndPlaceholder>& parts = lines_.emplace_back(1);
     while (!line.empty()) {
       const HttpPlaceholder* field = parts.back().field = placeholder_at(line);
@@ -125,6 +128,7 @@ bool OwnHeaders::has(std::string_view name) const {
   });
 }
 
+/// Returns whether CloudEvents' binary mode always sends this attribute, as the header `ce-NAME`.
 bool is_fixed_attribute(std::string_view name) {
   constexpr std::array<std::string_view, 16> kFixed{
       "specversion",  "id",    "source",     "type",    "subject",     "time",        "aggregatetype", "aggregateid",
@@ -148,6 +152,7 @@ void add_checked_headers(std::string_view lines, HttpOptions& options) {
   }
 }
 
+/// Refuses the headers that can make a server see another target, method or sender than the real one.
 void require_confined_headers(const HttpOptions& options) {
   constexpr std::string_view kRedirecting =
       "forwarded x-forwarded-* x-real-ip x-original-* x-rewrite-url x-host x-http-method* x-method-override ";

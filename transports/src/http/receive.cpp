@@ -53,6 +53,8 @@ void verify(const StringMap& headers, std::string_view body, const ReceiveOption
                          "webhook-timestamp is not within " + format_duration(options.tolerance) + " of the clock");
 }
 
+/// Builds an event from its CloudEvents attributes. The event number is the extension attribute `waybillno` if there is
+/// one, and otherwise the `id`. A number that is too long is replaced by its digest.
 WebhookEvent event_of(StringMap attributes, std::string content_type, std::string body) {
   if (nonempty_value_or(attributes, "specversion") != "1.0") malformed("the attribute specversion must be 1.0");
   for (const std::string name : {"id", "source", "type"})

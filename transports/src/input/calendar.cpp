@@ -28,22 +28,25 @@ bool consume_time_fields(const char*& text, const char* format, std::tm& fields)
   return true;
 }
 
-/// Returns the zone in the form of RFC 3339. Whether it is valid is left to parse_time().
+/// Rewrites a zone such as `utc`, `+1`, `+01` or `gmt+0100` as `Z` or `+01:00`. Whether it is valid is
+/// left to parse_time().
 std::string rfc3339_zone_offset(std::string zone) {
   std::erase(zone, ' ');
   if (zone.starts_with("utc") || zone.starts_with("gmt")) zone.erase(0, 3);
   if (zone.empty() || zone == "z" || zone == "+0000utc") return "Z";
-  if (zone.size() == 5 && zone[2] == ':') return "+" + zone;  // in a query, + stands for a blank
+  // An offset without a sign has lost its `+`, which a URL's query decodes as a blank.
+  if (zone.size() == 5 && zone[2] == ':') return "+" + zone;
   if (zone.size() == 2) zone.insert(1, "0");
   if (zone.size() == 3) zone += "00";
   if (zone.size() == 5) zone.insert(3, ":");
   return zone;
 }
 
-/// From 2001 to 2286, the number of digits tells seconds, milliseconds and microseconds apart.
+/// Parses a time since 1970 of 10, 13 or 16 digits, as seconds, milliseconds or microseconds. From 2001 to 2286, the
+/// number of digits tells these units apart.
 std::optional<Timestamp> parse_unix_time(std::string text) {
   if (text.starts_with("/date(") && text.ends_with(")/")) text = text.substr(6, text.size() - 8);  // PowerShell 5
-  // Behind the @ of date(1), fewer digits are seconds too.
+  // `@86400` means seconds, as in date(1), even with fewer digits. The `@` is replaced by zeros up to ten digits.
   if (text.starts_with('@') && text.size() > 1) text.replace(0, 1, 11 - std::min<std::size_t>(text.size(), 11), '0');
   const std::size_t digits = std::strspn(text.c_str(), kDigits);
   if (digits != text.size() || (digits != 10 && digits != 13 && digits != 16)) return std::nullopt;

@@ -115,6 +115,8 @@ class Utf8ConvertingSource final : public ISource {
 
 bool is_encoding(const std::string& name) { return open_converter_to_utf8(name) != nullptr; }
 
+/// Returns a source that converts the bytes to UTF-8, or nullptr if they need no conversion. An encoding that the first
+/// bytes reveal takes precedence over the one that the user has `named`.
 std::unique_ptr<ISource> decoding(Window& bytes, const std::string& named) {
   if (named.empty() && bytes.holds("{\"")) return nullptr;  // nearly always
   for (const FileSignature& file : kNonTextFileSignatures)
@@ -134,6 +136,8 @@ void require_utf8(std::string_view text, std::uint64_t line) {
 }
 
 void require_same_encoding(std::string_view text, std::uint64_t line) {
+  // These are the `{"` that begins an event: first in UTF-16LE read as UTF-8, and then in UTF-8 read as UTF-16LE, which
+  // gives the character U+227B.
   constexpr std::string_view kWideAsNarrow = "{\0\"\0"sv;
   constexpr std::string_view kNarrowAsWide = "\xE2\x89\xBB";
   if (text.substr(0, 8).find(kWideAsNarrow) != std::string_view::npos || text.starts_with(kNarrowAsWide))

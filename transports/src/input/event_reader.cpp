@@ -1,5 +1,9 @@
 // Turns the records of an input into events. A record is first parsed as it stands. Only if that fails is it examined
 // further: it may be a CloudEvent, or spell its keys and values in another way (spelling.hpp).
+//
+// The constructor builds the pipeline: gunzip, conversion to UTF-8, and a "framing" that splits the text into records,
+// either as a table (CSV, TSV) or as JSON. A `live` input is a pipe that stays open. It is always framed as plain JSON,
+// without those stages.
 
 #include "waybill/transports/detail/event_reader.hpp"
 
@@ -40,6 +44,8 @@ void refuse_wrapper_object(const JsonFields& fields) {
                                  "; take the array out, as with jq .KEY");
 }
 
+/// Rewrites a record's members with the column names and value formats that parse_event() takes. `event_headers` given
+/// as a string with JSON in it becomes that JSON. An unknown key is kept, so that parse_event() refuses it by name.
 std::string normalized_event_object(const JsonFields& fields, Warnings& warnings) {
   std::string object = "{}";
   for (const auto& [key, value] : fields) {
@@ -72,7 +78,8 @@ std::string scrape_value(std::string_view text, std::string_view key) {
 
 /// Recovers the aggregate's type and id from a record that was refused, as far as its text allows.
 void scrape_aggregate(std::string_view text, NewEvent& event) {
-  // Where it is JSON, the keys of the payload can be kept from passing for those of the event.
+  // If the text is JSON, only its top-level scalars are searched, so that a key inside the payload is not taken for one
+  // of the event.
   std::string outer = "{}";
   for (const auto& [key, value] : json_fields(text, kMaxKeysExamined))
     if (!next_nonblank_is_one_of(value, 0, "{[")) add_member(outer, folded(key), value);
@@ -84,6 +91,7 @@ void scrape_aggregate(std::string_view text, NewEvent& event) {
   event.aggregate_type = either("aggregate_type");
   event.aggregate_id = either("aggregate_id");
   if (!event.aggregate_id.empty()) return;
+  // A CloudEvent has its aggregate in `subject`, as TYPE/ID, or as an id alone whose type is the `source`.
   const std::string subject = scrape_value(text, "subject");
   const std::size_t slash = subject.find('/');
   event.aggregate_type = slash == std::string::npos ? scrape_value(text, "source") : subject.substr(0, slash);
@@ -109,6 +117,7 @@ EventReader::EventReader(ISource& source, ReadOptions options)
   if (!framing_) framing_ = json_framing(*decoded_input_, options_);
 }
 
+/// Appends a stage to the pipeline. From now on `decoded_input_` is a lookahead buffer over that stage's output.
 void EventReader::read_through(std::unique_ptr<ISource> stage) {
   auto window = std::make_unique<Window>(*stage);
   decoded_input_ = window.get();
@@ -118,6 +127,7 @@ void EventReader::read_through(std::unique_ptr<ISource> stage) {
 
 std::optional<Record> EventReader::next_record() {
   std::optional<Record> record = framing_->next();
+  // The limit on inflated bytes applies between two usable records, and not to the whole input.
   if (record && !record->text.empty()) inflate_bytes_left_ = max_inflated_per_record_;
   return record;
 }
@@ -130,7 +140,9 @@ void EventReader::check() {
   while (const auto record = next_record()) check_encoding(*record);
 }
 
-// A clean record is parsed once; only one that is refused as it stands is looked at more closely.
+// Puts the record's event into the item, or throws InvalidEvent. The record is first parsed in the format of the
+// previous one, and examined more closely only if that fails. `record.json` is set if the framing has already validated
+// the JSON. With `keeps_proof`, the event then goes into `item.checked`, which spares a later validation.
 void EventReader::parse(Record& record, Item& item) {
   if (!record.fault.empty()) throw InvalidEvent("", record.fault);
   try {
@@ -152,6 +164,8 @@ void EventReader::parse(Record& record, Item& item) {
   }
 }
 
+/// Warns of values that are valid but probably not meant. With `decode_payload`, it also replaces a payload that is a
+/// string with JSON in it by that JSON.
 void EventReader::inspect(Item& item, Warnings& warnings) const {
   const NewEvent& event = item.checked ? item.checked->get() : item.event;
   for (const FieldLimit& field : field_limits())

@@ -1,4 +1,9 @@
 // Opens a file or a pipe of events so that it can be read twice: once to check its form, and once for the events.
+//
+// A regular file is simply rewound. `rewind_offset_` is negative for any other input, such as a pipe, whose start
+// is buffered in memory. If the pipe ends within that start, both passes read the buffer. If it goes on and has
+// JSON lines, it is read only once, as a `live` input whose faults refuse single lines. Any other pipe is copied to
+// a temporary file.
 
 #include "waybill/transports/detail/input_file.hpp"
 

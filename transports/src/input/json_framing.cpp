@@ -1,6 +1,11 @@
 // Splits JSON input into records, one for each event: objects on one line or over many, and the elements of arrays. It
 // goes only by brackets and quotes, and leaves errors inside a record to the parser. So a torn line costs only its own
 // event, and reading continues at the next line.
+//
+// `text_` is a lookahead buffer: a position counts from the first byte that drop() has not consumed yet, and offset()
+// is that byte's place in the whole input. A Record is built as {place, text, check_utf8, fault}, where a `fault`
+// refuses only that record. A FormError refuses the whole input. `options_.live` means a pipe that stays open, whose
+// events are stored as they come, so that a fault may only refuse its own line.
 
 #include <algorithm>
 
@@ -41,7 +46,8 @@ class JsonFraming final : public IFraming {
       }
     }
     if (current_array_place_) throw_unterminated_array(current_array_place_->line);
-    // Among lines of JSON such a line is one bad line; anywhere else it may be a piece of an event.
+    // In a file with one object on each line, a line that is not JSON is just one bad record. In any other file it may
+    // be a piece of an event, so the whole input is refused.
     if (first_non_json_line_ > 0 && !has_one_line_object_ && top_level_items_ > 1)
       throw FormError(first_non_json_line_, non_json_line_error_);
     return std::nullopt;
@@ -74,6 +80,7 @@ class JsonFraming final : public IFraming {
     return false;
   }
 
+  /// Returns whether the `[` at the front begins an array of events, and not a bad line such as `[INFO] ready`.
   bool bracket_opens_array() {
     if (options_.live) return false;
     if (!has_one_line_object_) return options_.is_json || opens_array(text_);
@@ -98,6 +105,8 @@ class JsonFraming final : public IFraming {
     return last == '{' || last == '[' || last == ',';  // a torn line is reported without waiting for the next
   }
 
+  /// Finds the end of the object at the front by matching brackets, and consumes nothing. If the object is torn or too
+  /// long, the result is not `closed`, and its `end` is where the search gave up.
   ObjectExtent measure_object() {
     ObjectExtent extent;
     std::string open = "{";
@@ -143,6 +152,8 @@ class JsonFraming final : public IFraming {
     return std::nullopt;
   }
 
+  /// Reads the object at the front. If it has no proper end, its first line becomes a record that the parser will
+  /// refuse, and reading goes on at the next line.
   Record read_object_record() {
     const Place place{text_.line()};
     if (const auto json = line_as_single_object()) {
@@ -154,6 +165,8 @@ class JsonFraming final : public IFraming {
       has_one_line_object_ = has_one_line_object_ || extent.first_line_break == 0;
       return {place, text_.drop(extent.end), true};
     }
+    // A second line that begins with a quote shows a pretty-printed object. Its other lines can't be read as records of
+    // their own, so the whole input is refused.
     if (!options_.live && !has_one_line_object_ && extent.first_line_break > 0 &&
         text_.peek(text_.skip(kJsonBlanks, extent.first_line_break, max_record_bytes_)) == '"') {
       const std::size_t end = text_.find(kRecordTerminators, extent.end, max_record_bytes_);
@@ -217,13 +230,14 @@ class JsonFraming final : public IFraming {
 
   Window& text_;
   const ReadOptions& options_;
-  std::size_t max_record_bytes_;               ///< A record of this many bytes is too long.
-  std::optional<Place> current_array_place_;   ///< The array that is open, with the index of its last element.
-  std::uint64_t top_level_items_{0};           ///< The objects, arrays and other lines seen so far.
-  bool has_one_line_object_{false};            ///< An object outside an array has fitted on one line.
+  std::size_t max_record_bytes_;              ///< A record of this many bytes is too long.
+  std::optional<Place> current_array_place_;  ///< The array that is open, with the index of its last element.
+  std::uint64_t top_level_items_{0};          ///< The objects, arrays and other lines seen so far.
+  /// The input counts as JSON lines: an object outside an array has fitted on one line, or was a torn line.
+  bool has_one_line_object_{false};
   std::uint64_t failed_end_search_offset_{0};  ///< Up to this offset, the end of an object was sought in vain.
-  std::uint64_t skip_fast_path_until_offset_{
-      0};                                 ///< Up to this offset, line_as_single_object() has found no valid line.
+  /// line_as_single_object() has failed on the line that ends at this offset, and is not tried again within it.
+  std::uint64_t skip_fast_path_until_offset_{0};
   std::uint64_t first_non_json_line_{0};  ///< The first line that is neither an object nor an array.
   std::string non_json_line_error_;
 };

@@ -1,4 +1,8 @@
 // Parses the next events of a file on a second thread while the caller stores the previous ones (double buffering).
+//
+// A "part" is a run of parsed items of about `bytes_per_part_` bytes. The caller takes items from `current_part_`,
+// while the thread fills `next_part_`, which belongs to it as long as `is_reading_` is set. take_part() swaps the two.
+// The caller reads the first part itself, so a small input starts no thread.
 
 #include "waybill/transports/detail/read_ahead.hpp"
 

@@ -20,13 +20,14 @@ std::size_t leading_digits(std::string_view text) {
   return std::min(text.find_first_not_of("0123456789"), text.size());
 }
 
-/// Removes a fraction of zeros. A number with a fraction has been a double, which keeps 15 digits.
+/// Returns the integer in a text such as `42`, `42.0` or `42,00`, or nullopt for anything else. A number with a
+/// fraction has passed through a double, so it is trusted only up to 15 digits.
 std::optional<std::string> without_zero_fraction(std::string_view text) {
   const std::size_t sign = text.starts_with('-') ? 1 : 0;
   const std::size_t digits = leading_digits(text.substr(sign));
   const std::string_view fraction = text.substr(sign + digits);
   if (digits == 0 || (digits > 1 && text[sign] == '0')) return std::nullopt;
-  // Three zeros may be a thousand.
+  // `1.000` is not accepted, because the dot or comma may be a thousands separator.
   const bool is_zero = fraction == ".0" || fraction == ".00" || fraction == ",0" || fraction == ",00";
   if (!fraction.empty() && (!is_zero || digits > 15)) return std::nullopt;
   return std::string{text.substr(0, sign + digits)};
@@ -119,6 +120,8 @@ std::string respelled(EventColumn::Kind kind, std::string_view json, Warnings& w
   return written ? json_string(format_time(written->time)) : given;
 }
 
+/// Returns a table's time cell in a form that calendar_time() can try. Returns nullopt if the cell is ambiguous: a
+/// spreadsheet's count of days, or a date whose day and month can't be told apart.
 std::optional<std::string> time_cell(const std::string& cell) {
   if (is_spreadsheet_serial_date(cell)) return std::nullopt;
   return !is_regional_date(cell) || calendar_time(cell) ? cell : with_year_first(cell);

@@ -2,6 +2,10 @@
 //
 // Programs differ in how they quote cells and escape backslashes, so the dialect is inferred from the first rows that
 // show it. If two readings make sense, the whole input is refused, because a wrong guess would store wrong data.
+//
+// `text_` is a lookahead buffer, whose positions count from the first byte that drop() has not consumed
+// yet. A FormError refuses the whole input, and Record::fault only one row. folded() gives a name in lower
+// case without punctuation.
 
 #include <algorithm>
 #include <set>
@@ -82,6 +86,8 @@ class TableFraming final : public IFraming {
         continue;
       }
       read_row();
+      // A later row can be a header too, as in files that were concatenated, but it must name more columns than
+      // the first one.
       if (!header_columns_.empty() && !is_header(cells_, 4)) return record();
       read_header();
     }
@@ -99,7 +105,8 @@ class TableFraming final : public IFraming {
     return line;
   }
 
-  /// Spreadsheets quote tab-separated cells and databases do not: a cell of JSON shows which has written the file.
+  /// Sets `quotes_` if this row shows whether quotes enclose cells. Spreadsheets quote tab-separated cells and
+  /// databases do not, and a cell of JSON tells them apart: `"{""a"":1}"` is quoted, and `{"a":1}` is not.
   void detect_quoting(std::string_view line) {
     const Cells cells = cells_of(line, separator_, Quotes::are_literal);
     for (std::size_t at = 0; at < std::min(cells.size(), header_columns_.size()) && !quotes_; ++at) {
@@ -133,6 +140,7 @@ class TableFraming final : public IFraming {
     row_text_ = text_.drop(at);
   }
 
+  /// Returns whether the parser has dropped spaces around the row's cells.
   [[nodiscard]] bool is_row_padded_with_spaces() const {
     auto blanks = std::count(row_text_.begin(), row_text_.end(), ' ');
     for (const std::string& cell : cells_) blanks -= std::count(cell.begin(), cell.end(), ' ');
@@ -203,6 +211,8 @@ class TableFraming final : public IFraming {
                     "escape or --backslash text (HTTP: backslash= in Content-Type)");
   }
 
+  /// Returns whether the cell stands for no value. In an optional column, `NULL` and `\N` do so too, unless the row has
+  /// them in quotes. In a time column they do even then.
   [[nodiscard]] bool is_null(const HeaderColumn& heading, const std::string& cell) const {
     if (cell.empty()) return true;
     if (cell == kSqlNull && backslash_ == Backslash::escape) return true;
@@ -213,7 +223,8 @@ class TableFraming final : public IFraming {
   void add_json(const HeaderColumn& heading, const std::string& cell, Record& record) {
     const auto fault = json_fault(cell);
     if (!fault) return add_member(row_json_, heading.key, cell);
-    // The rows whose JSON happens to need no quotes would be stored, and the others not.
+    // The file's JSON is not quoted as CSV requires. The whole input is refused, or the rows whose JSON happens to need
+    // no quotes would be stored, and the others not.
     if ((opens_json(cell) && has_cells_beyond_header()) || cell.starts_with("{\\\""))
       throw FormError(row_line_number_,
                       heading.key + " is not quoted as CSV; put the cell in quotes and double the quotes in it");
@@ -287,6 +298,8 @@ class TableFraming final : public IFraming {
 
 }  // namespace
 
+/// Looks for a header in the first lines, trying each separator, and drops the lines above it. Returns nullptr, and
+/// consumes nothing, if JSON comes first or there is no header.
 std::unique_ptr<IFraming> table_framing(Window& text, const ReadOptions& options) {
   std::size_t at = text.holds(kByteOrderMark) ? kByteOrderMark.size() : 0;
   for (std::size_t lines = 0; lines < kMaxLinesBeforeHeader && at < kPieceBytes && text.has(at); ++lines) {

@@ -22,6 +22,7 @@ RowParser::~RowParser() { csv_free(&parser_); }
 void RowParser::on_cell(void* bytes, std::size_t size, void* self) noexcept {
   RowParser& row = *static_cast<RowParser*>(self);
   try {
+    // Cells beyond the limit are appended to the last one.
     if (row.cells_.size() < kMaxCellsPerRow) row.cells_.emplace_back();
     row.cells_.back().append(static_cast<const char*>(bytes), size);
   } catch (...) {
@@ -31,6 +32,8 @@ void RowParser::on_cell(void* bytes, std::size_t size, void* self) noexcept {
 
 void RowParser::on_row(int /*ending*/, void* self) noexcept { static_cast<RowParser*>(self)->is_row_complete_ = true; }
 
+/// Parses one line of a row, and the line break `ending` after it. The row goes on in the next line if the
+/// result is `in_quoted_cell`.
 RowParser::State RowParser::feed(std::string_view line, char ending) {
   // By itself the buffer grows 128 bytes at a time.
   csv_set_blk_size(&parser_, csv_get_buffer_size(&parser_) + line.size() + 1);
@@ -39,7 +42,8 @@ RowParser::State RowParser::feed(std::string_view line, char ending) {
   if (error_) std::rethrow_exception(error_);
   if (csv_error(&parser_) == CSV_EPARSE) return State::malformed;
   if (csv_error(&parser_) != CSV_SUCCESS) throw std::bad_alloc();
-  // Within a line a stray quote is text. Beyond it, one that was never closed would swallow other rows.
+  // A stray quote in a row's first line counts as text. Further lines are parsed strictly, because a quote that was
+  // never closed would otherwise swallow the following rows.
   csv_set_opts(&parser_, CSV_REPALL_NL | CSV_STRICT);
   return is_row_complete_ ? State::complete : State::in_quoted_cell;
 }

@@ -44,7 +44,8 @@ std::optional<double> json_seconds_member(const nlohmann::json& object, const ch
   return number.is_number() ? std::optional{number.get<double>()} : std::nullopt;
 }
 
-/// `life` is the token's life in seconds, if its issuer has said it. Otherwise a JSON Web Token's `exp` is used.
+/// Checks the token that the URL option `option` has produced, and works out when it expires. `life` is its life in
+/// seconds, if its issuer has said it. Otherwise a JSON Web Token's `exp` is used.
 BearerToken validated_bearer_token(std::string text, const std::string& option, std::optional<double> life = {}) {
   using Seconds = std::chrono::duration<double>;
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
@@ -172,6 +173,7 @@ BearerToken fetch_token(const Settings& settings) try {
   throw TransportError(error.what());
 }
 
+/// Returns names and values in turn, as librdkafka takes them: `a=1,b=2` gives {"a", "1", "b", "2"}.
 std::vector<std::string> sasl_extensions(const Settings& settings) {
   std::vector<std::string> words;
   std::istringstream entries{settings.options.text("sasl_extensions")};

@@ -128,6 +128,8 @@ void KafkaClient::create(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf)
   }
 }
 
+/// Creates the instance, and waits until a broker answers, which asking for the cluster's id shows. It gives up before
+/// `connect_timeout` only if a login or TLS handshake was refused and all brokers are down.
 void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf) {
   const Countdown time{settings_.connect_timeout};
   create(type, std::move(conf));
@@ -135,7 +137,7 @@ void KafkaClient::connect(rd_kafka_type_t type, KafkaOwned<rd_kafka_conf_t> conf
     if (const KafkaOwned<rd_kafka_error_t> failed{api_.rd_kafka_sasl_background_callbacks_enable(handle_),
                                                   api_.rd_kafka_error_destroy})
       throw TransportError("librdkafka can't start its thread for tokens");
-  // "All brokers are down" is no reason to give up: it is said before a host's second address is tried.
+  // "All brokers are down" alone is no reason to give up: it is said before a host's second address is tried.
   while (!time.has_expired() && !(is_login_or_tls_refused_ && were_all_brokers_down_)) {
     if (char* cluster = api_.rd_kafka_clusterid(handle_, std::min(50, ceil_milliseconds(time.left()))))
       return api_.rd_kafka_mem_free(handle_, cluster);
@@ -199,7 +201,8 @@ Message KafkaClient::message_from_record(const rd_kafka_message_t& record) const
 }
 
 void KafkaClient::throw_if_fatally_failed() const {
-  // The library reconnects by itself, with the password that it was created with.
+  // The library reconnects by itself, but with the password that it was created with. If the password may have changed,
+  // throwing makes the caller create a new instance.
   if (is_login_or_tls_refused_ && settings_.options.given("password_command"))
     throw TransportError(last_connection_error_);
   if (is_login_or_tls_refused_ &&

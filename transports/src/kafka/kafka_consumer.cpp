@@ -4,6 +4,11 @@
 //
 // The group's offsets take precedence, so that members share them and an operator can reset them. The checkpoint in the
 // store is the fallback where the group has none, because they have expired or were deleted with their topic.
+//
+// Each assigned partition has a PartitionReader, whose place() is the offset after the last acknowledged record, with
+// the identity of that record. Fetching starts at that record, so that the reader can detect a "loss": records that
+// retention or a recreated topic has removed unread. Whatever casts doubt on the places, such as a rebalance, clears
+// `is_fetching_`, and the next receive() then restarts all partitions with begin().
 
 #include <algorithm>
 #include <array>
@@ -67,7 +72,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
 
   std::vector<Message> receive(Duration wait) override {
     received_positions_.clear();
-    commit();  // The commit makes up for a commit that was put off because of a loss.
+    // This makes up for the commit below, if the last call has left it out.
+    commit();
     // When all brokers are down the library tries for ever, and says nothing.
     if (std::exchange(were_all_brokers_down_, false) || next_metadata_refresh_.has_expired()) refresh_metadata();
     if (has_assignment_ && must_restart_fetching()) begin();
@@ -79,7 +85,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       messages.clear();
       received_positions_.clear();
     }
-    if (losses_.empty()) commit();  // After a commit, losses could not be found again.
+    // The caller must record a loss first, because after the commit no later run could detect it again.
+    if (losses_.empty()) commit();
     check_progress_deadlines();
     return messages;
   }
@@ -170,7 +177,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       if (topic.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (!listed_topics_.contains(topic.topic)) continue;
         topic_errors_[topic.topic] = api_.rd_kafka_err2str(topic.err);
-        partition_positions_[topic.topic];  // all that it will hold is written after the first contact
+        // The topic now counts as known, so it will be read from its start even with from=latest.
+        partition_positions_[topic.topic];
       }
       for (const auto& partition : c_array_span(topic.partitions, topic.partition_cnt)) {
         has_leader_by_partition_[{topic.topic, partition.id}] = partition.leader >= 0;
@@ -250,7 +258,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
       const bool is_new = std::none_of(names.begin(), names.end(), [&](auto& one) { return committed.contains(one); });
       if (!known && is_new)
         commit_initial_offsets(names, from_latest_ && (first_contact || listed_topics_.contains(topic)), committed);
-      // A partition that was added since has begun at zero.
+      // A partition that was added to a known topic is expected from offset 0, so that records removed from it count as
+      // lost. In an unknown topic, reading begins at the oldest record, and nothing before that is a loss.
       for (const auto& [same, number] : names)
         partition_positions_[topic].try_emplace(number, known ? PartitionPosition{0} : PartitionPosition{});
     }
@@ -354,7 +363,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     if (loss->count || reported_losses_.insert(loss->reason).second) losses_.push_back(std::move(*loss));
   }
 
-  /// Kafka deletes a group's offsets with their topic. The library would go on in a new one at the old offset.
+  /// Stops fetching if an offset that the group had is gone. Kafka deletes a group's offsets with their topic, and the
+  /// library would go on at the old offset in a new topic of that name.
   void detect_deleted_group_offsets() {
     next_offset_check_ = Countdown{kRecreationCheckInterval};
     std::vector<TopicPartition> names;
@@ -393,6 +403,7 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
     give_up_deadline_ = Countdown{timeout_ + kKafkaSessionTimeout};
     if (!has_assignment_ && has_leader_by_partition_.empty())
       throw TransportError("no topic matches '" + settings_.path + "'");
+    // This query is made only for the error that it throws if the group has no coordinator.
     if (!has_assignment_) (void)group_offsets_.committed({has_leader_by_partition_.begin()->first});
     for (auto& one : readers_)
       if (expects_more_records(one)) one.second.trouble = leader_timeout_text();
@@ -431,12 +442,12 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   bool from_latest_{settings_.options.text("from") == "latest"};
   Duration timeout_{settings_.timeout};
   GroupOffsets group_offsets_;
-  PositionsByTopic partition_positions_{
-      parse_partition_checkpoint(settings_.checkpoint, group_)};  ///< The list has missing topics too.
+  /// The checkpoint: the place in each known partition. A listed topic that does not exist yet has an empty entry.
+  PositionsByTopic partition_positions_{parse_partition_checkpoint(settings_.checkpoint, group_)};
   bool has_read_group_offsets_{!partition_positions_.empty()};
 
-  std::map<std::string, KafkaOwned<rd_kafka_topic_t>>
-      listed_topics_;  ///< They are kept so that refresh_metadata() asks about them.
+  /// The topics that the URL names without a pattern. Holding their handles makes refresh_metadata() ask about them.
+  std::map<std::string, KafkaOwned<rd_kafka_topic_t>> listed_topics_;
   bool subscribes_by_pattern_{false};
   std::map<TopicPartition, bool> has_leader_by_partition_;  ///< The map says whether each has a leader.
   std::map<std::string, std::string> topic_errors_;         ///< The map says what is wrong with each topic.
@@ -447,8 +458,8 @@ class KafkaConsumer final : public IConsumer, private KafkaClient {
   std::vector<TopicPartition> partitions_without_reader_;  ///< These are assigned but have no reader yet.
   Readers readers_;
   bool is_fetching_{false};  ///< The library fetches from where the readers began.
-  std::vector<std::pair<TopicPartition, PartitionPosition>>
-      received_positions_;  ///< The list has the place after each message received.
+  /// For each message of the last receive(), the place that its partition reaches when it is acknowledged.
+  std::vector<std::pair<TopicPartition, PartitionPosition>> received_positions_;
   Countdown next_offset_check_{Duration{0}};
   // When this runs out without progress, trouble() reports the wait.
   Countdown stall_warning_deadline_{timeout_};

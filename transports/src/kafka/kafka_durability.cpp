@@ -72,7 +72,8 @@ class KafkaDurabilityChecker final : private KafkaClient {
     return true;
   }
 
-  /// Whoever sends tombstones wants compaction, and a bare placeholder also matches the topics of other programs.
+  /// Compaction is not reported if the URL sends tombstones, which are meant for it, or if each event has a key of its
+  /// own. Nor is it if the topic is a bare placeholder, whose glob also matches the topics of other programs.
   bool is_compaction_harmful_{!settings_.options.boolean("tombstones") && glob_of_address(settings_.path) != "*" &&
                               settings_.options.text("key").find("{event_no}") == std::string::npos};
   /// The key is a fault with its remedy, and the value lists the topics that have it.

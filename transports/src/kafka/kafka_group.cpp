@@ -10,12 +10,14 @@
 namespace waybill::brokers {
 namespace {
 
-/// For an offset that Waybill has not read up to, the record before it counts as the last one read.
+/// Makes a position for an offset without Waybill's metadata, such as one that an operator has set. The record before
+/// it counts as the last one read, though its identity is not known yet.
 PartitionPosition position_from_bare_offset(std::int64_t offset) {
   return offset > 0 ? PartitionPosition{offset, LastReadMessage{offset - 1}} : PartitionPosition{offset};
 }
 
-/// The next owner of the partition gets those messages again, or its fetches say what is wrong with the topic.
+/// Returns whether the error comes from a rebalance, or from a missing or forbidden topic. Neither needs reporting
+/// here: the partition's next owner gets the uncommitted messages again, and a fetch says what is wrong with a topic.
 bool is_ignorable_commit_error(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS || code == RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION ||
          code == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID || code == RD_KAFKA_RESP_ERR__ASSIGNMENT_LOST ||
@@ -55,6 +57,7 @@ PositionsByPartition GroupOffsets::committed(const std::vector<TopicPartition>& 
   return places;
 }
 
+/// Returns the partitions whose offsets the group has accepted. During a rebalance it accepts none.
 std::set<TopicPartition> GroupOffsets::commit(const PositionsByPartition& places) const {
   std::set<TopicPartition> taken;
   if (places.empty()) return taken;

@@ -25,10 +25,11 @@ namespace {
 
 constexpr std::chrono::milliseconds kTopicLookupInterval{50};
 constexpr std::chrono::seconds kMaxTopicCreationWait{5};
-/// A partition forgets a producer when that is idle for long, or with its records. This time is too short for either.
+/// For so long at most, a confirmed record proves that its partition knows this producer. A partition forgets a
+/// producer that is idle for long, or whose records have all been deleted, and this time is too short for either.
 constexpr std::chrono::seconds kConfirmedKeyLifetime{1};
-constexpr std::chrono::seconds kFinalDeliveryReportsWait{
-    1};  ///< It is waited out even if the caller has asked for a short wait.
+/// The limit for collect_last_reports(), which applies even if the caller of collect() has asked for a shorter wait.
+constexpr std::chrono::seconds kFinalDeliveryReportsWait{1};
 constexpr std::size_t kMaxConfirmedKeys = 10'000;
 
 /// No topic's name has a space in it.
@@ -36,6 +37,8 @@ std::string topic_and_key(std::string_view topic, std::string_view key) {
   return std::string{topic}.append(" ").append(key);
 }
 
+/// A receipt is the answer to one message. `suspect` makes the caller send the message again alone, to find the one at
+/// fault. `no_topic` says that only this topic takes nothing now, and `no_broker` that the whole connection does.
 Receipt::Kind receipt_kind_of_kafka_error(rd_kafka_resp_err_t code) {
   switch (code) {
     // The broker refuses a whole batch for one record, and also one that is only too large as a whole.
@@ -64,7 +67,7 @@ struct TopicHealth {
   std::map<std::int32_t, std::string> partition_errors{};  ///< The map says why each failing partition accepts nothing.
   bool was_just_looked_up{false};                          ///< The topic was looked up since the last collect().
   Countdown creation_deadline{Duration{0}};                ///< Until it is over, the broker may still be creating it.
-  bool was_never_looked_up{true};                          ///< It was never looked up.
+  bool was_never_looked_up{true};
 
   [[nodiscard]] bool has_writable_partition() const {
     return error == RD_KAFKA_RESP_ERR_NO_ERROR && std::ssize(partition_errors) < partitions;
@@ -111,6 +114,9 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     last_accepted_tag_ = tag;
   }
 
+  /// Is asked right after send(). Returns whether the next message with the same key may be sent before this one's
+  /// receipt, which needs a recent confirmation of the key. It also notes the tag, so that this message's own
+  /// confirmation puts the key into `confirmed_keys_`.
   [[nodiscard]] bool keeps_order_behind(const Message& sent) const override {
     if (last_accepted_tag_ && is_pipelining_) tags_with_same_key_waiting_.insert(*last_accepted_tag_);
     return last_accepted_tag_ && !confirmed_keys_.empty() && !confirmed_keys_expiry_.has_expired() &&
@@ -149,8 +155,9 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     return fatal_error() == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE;
   }
 
-  /// Waits for the requests that are under way, so that a refusal in one partition repeats nothing in the others.
-  /// Records that come back to the library's queue would stay there without a report.
+  /// Runs after enable.gapless.guarantee has stopped the producer. It waits for the requests that are under way, so
+  /// that a refusal in one partition repeats nothing in the others. It keeps purging the library's queue, because
+  /// records that come back there would stay without a report.
   void collect_last_reports() {
     for (const UnconfirmedMessage& one : std::exchange(awaiting_topic_, {}))
       ready_receipts_.push_back({one.tag, Receipt::Kind::again});
@@ -180,6 +187,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
     return found == health.partition_errors.end() ? "" : found->second;
   }
 
+  /// Asks the cluster about the topic. If the very first look-up fails and the broker may be creating the topic, this
+  /// sets `creation_deadline`, and messages wait for the topic until then instead of failing.
   void refresh_topic_health(const std::string& name, TopicHealth& health) {
     const bool was_never_looked_up = health.was_never_looked_up;
     health = {.error = RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION,
@@ -243,7 +252,8 @@ class KafkaProducer final : public IProducer, private KafkaClient {
   }
 
   void add_failure_receipt(std::size_t tag, rd_kafka_resp_err_t code, const std::string& topic) {
-    // These follow a fatal error. If that is a gap, the records that made it tell why; otherwise collect() throws it.
+    // These codes only follow from a fatal error. If enable.gapless.guarantee has raised it, the refused records have
+    // receipts of their own, and this one is to be sent again. Any other fatal error is thrown by collect().
     if (code == RD_KAFKA_RESP_ERR__FATAL || code == RD_KAFKA_RESP_ERR__PURGE_QUEUE) {
       if (has_gapless_guarantee_error()) ready_receipts_.push_back({tag, Receipt::Kind::again});
       return;

@@ -1,6 +1,11 @@
-// Decides where a Kafka partition is read from after a restart, and detects from the first record whether the topic
-// was recreated or retention has removed unread records. broker/partition_position.hpp explains why an offset is not
-// enough.
+// Decides where a Kafka partition is read from after a restart, and detects from the first record whether the topic was
+// recreated or retention has removed unread records.
+//
+// An offset alone is not enough, because a recreated topic counts from zero again. So `acknowledged_position_` has both
+// the `next` offset and the `last_read` record, whose `position` is a text that identifies it (Message::position).
+// Fetching normally begins at that record, and the topic is the same if the record is. Fetching begins at the oldest
+// record instead if no offset is known, if it was out of range, or if neither the group's offset nor `last_read` can
+// show that the topic is the same. Setting the state to `stopped` makes the consumer call begin() again.
 
 #include "kafka/partition_reader.hpp"
 
@@ -34,6 +39,8 @@ std::optional<Loss> PartitionReader::verify_first_fetch(std::int64_t offset, std
              : std::nullopt;
 }
 
+/// Handles the first answer of a fetch from the log's start, which came at `offset`. It compares the log's start with
+/// the offset that was to be read next. Reading goes on there if that is still valid, and otherwise at `offset`.
 std::optional<Loss> PartitionReader::check_oldest_record(std::int64_t offset, const LogStart& log_start) {
   // Aborted and compacted records may lie between the log's start and the first one that can be read.
   const bool has_gap =
@@ -50,6 +57,8 @@ std::optional<Loss> PartitionReader::check_oldest_record(std::int64_t offset, co
   return std::nullopt;
 }
 
+/// Handles the first answer of a fetch from the last-read record. If another record is at that offset, or the log ends
+/// there (`position` is empty), the topic was recreated, and is read again from its start.
 std::optional<Loss> PartitionReader::verify_last_read_message(LastReadMessage& last_read, std::int64_t offset,
                                                               std::string_view position) {
   if (offset > last_read.offset) {  // compaction has removed it, or it is the marker of a transaction

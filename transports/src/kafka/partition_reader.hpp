@@ -30,16 +30,18 @@ class PartitionReader {
         acknowledged_position_(std::move(place)),
         group_has_offset_(committed) {}
 
-  /// Returns the offset to fetch from, or PartitionPosition::kOldest.
+  /// Returns the offset to fetch from, or PartitionPosition::kOldestOffset.
   [[nodiscard]] std::int64_t begin();
   /// Notes that the broker has no such offset.
   void note_offset_out_of_range(std::int64_t offset);
   void fail() { state_ = State::failed; }
   /// Returns the lowest offset that the broker still has, if it tells.
   using LogStart = std::function<std::optional<std::int64_t>()>;
-  /// Takes the first record while starting. Without a `position`, `offset` is the end of the log.
+  /// Takes the first answer after begin(), and returns the loss that it reveals, if any. `position` is the record's
+  /// Message::position. If it is empty, the answer is no record, and `offset` is the end of the log.
   [[nodiscard]] std::optional<Loss> verify_first_fetch(std::int64_t offset, std::string_view position,
                                                        const LogStart& log_start);
+  /// Moves the "place", which is the offset after the last acknowledged record together with that record's identity.
   void advance(PartitionPosition place);
 
   /// Notes that the group has committed the place.
@@ -51,7 +53,7 @@ class PartitionReader {
   [[nodiscard]] bool is_starting_or_reading() const { return state_ == State::starting || state_ == State::reading; }
   [[nodiscard]] const PartitionPosition& place() const { return acknowledged_position_; }
   [[nodiscard]] bool committed() const { return group_has_offset_; }
-  /// Returns true, once for each, if there is a place that the group does not know yet.
+  /// Returns whether the place should be committed to the group now. It does so once for each new place.
   [[nodiscard]] bool take_needs_commit();
   /// Returns a name such as `topic 'orders', partition 0`.
   [[nodiscard]] std::string name() const;

@@ -34,6 +34,7 @@ constexpr std::array<OptionSpec, 2> kMqttConsumerOptions{{
     kMqttVersionOption,
 }};
 
+/// Returns whether the broker objects to the message itself, so that sending it again can't help.
 bool reason_code_blames_packet(int code) {
   return code == MQTT_RC_PACKET_TOO_LARGE || code == MQTT_RC_TOPIC_NAME_INVALID ||
          code == MQTT_RC_PAYLOAD_FORMAT_INVALID || code == MQTT_RC_MALFORMED_PACKET;
@@ -48,7 +49,9 @@ std::size_t mqtt_packet_bytes(const Message& message, bool with_properties) {
   return bytes;
 }
 
-/// MQTT 5 lets a number stand for a topic while the connection lasts. The first topics get those that there are.
+/// Assigns MQTT 5 topic aliases, which are numbers that stand for a topic while the connection lasts. They go to the
+/// first topics that are used, until none is left. A message carries both topic and alias until the broker has accepted
+/// one such message, and only the alias from then on.
 class TopicAliases {
  public:
   struct Alias {
@@ -129,6 +132,7 @@ class MqttProducer final : public IProducer {
       session_.poll_once(wait);
     } catch (const TransportError& error) {
       pubacks_to_receipts(receipts);
+      // The broker does not say which message made it hang up. `suspect` has each of them sent again alone.
       if (reason_code_blames_packet(session_.received().disconnect_reason_code))
         for (const auto& [id, sent] : pending_) receipts.push_back({sent.tag, Receipt::Kind::suspect, error.what()});
       if (!is_mqtt_3_ || pending_.empty()) throw;
@@ -159,6 +163,7 @@ class MqttProducer final : public IProducer {
       const auto sent = pending_.extract(id);
       if (sent.empty()) continue;
       Receipt& receipt = receipts.emplace_back(Receipt{sent.mapped().tag});
+      // Reason codes below MQTT_RC_UNSPECIFIED (0x80) mean success.
       if (code < MQTT_RC_UNSPECIFIED) aliases_.confirm(sent.mapped().message->topic);
       if (code == MQTT_RC_SUCCESS || (code == MQTT_RC_NO_MATCHING_SUBSCRIBERS && !needs_subscriber_)) continue;
       receipt.kind = reason_code_blames_packet(code) ? Receipt::Kind::rejected : Receipt::Kind::no_topic;

@@ -1,5 +1,11 @@
 // The MQTT consumer. It subscribes at QoS 1 with a persistent session, so that the broker keeps messages while the
 // consumer is away, and it acknowledges a message only after the store has it.
+//
+// The broker finds a session by its client id. That is the first of these that applies:
+// - the URL's option `client_id`;
+// - the id of the last run, which is saved as the checkpoint;
+// - kLegacySharedClientId, if the store has no lasting name (Settings::reader);
+// - what choose_session() decides, usually an id derived from the store's name and the topic filter.
 
 #include <algorithm>
 
@@ -116,7 +122,8 @@ class MqttConsumer final : public IConsumer {
     connect_and_subscribe(kLegacySharedClientId);
   }
 
-  /// Only connecting shows whether the session exists, and that creates it. Earlier releases spoke only MQTT 5.
+  /// Returns a connection to the shared session, or nullptr if there is none. Only connecting shows whether it exists,
+  /// and that creates it, so a new one is deleted again. Earlier releases spoke only MQTT 5.
   [[nodiscard]] std::unique_ptr<MqttSession> find_legacy_shared_session() const {
     if (speaks_mqtt_3(settings_)) return nullptr;
     try {
@@ -129,7 +136,8 @@ class MqttConsumer final : public IConsumer {
     }
   }
 
-  /// Looks at the messages that come before the answer to a ping or just after it, and acknowledges none.
+  /// Returns whether the session has a message that matches this consumer's filter. It looks at those that come before
+  /// the answer to a ping or just after it, and acknowledges none.
   bool holds_our_messages(MqttSession& session) const {
     MqttSession::ReceivedState& received = session.received();
     session.ping();
@@ -194,6 +202,8 @@ class MqttConsumer final : public IConsumer {
   }
   [[nodiscard]] std::string timeout_text() const { return "no answer within " + format_duration(settings_.timeout); }
 
+  /// Detects a silent broker. It pings after liveness_interval() without traffic, and throws if the answer to that, or
+  /// to the subscription, takes longer than the timeout.
   void ping_if_due() {
     if (answer_deadline_ && answer_deadline_->has_expired()) throw TransportError(timeout_text());
     if (answer_deadline_ || (subscribed_ && !next_liveness_check_.has_expired())) return;

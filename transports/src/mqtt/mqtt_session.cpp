@@ -1,5 +1,10 @@
 // Drives a libmosquitto connection without a thread. The library acknowledges a message as soon as it arrives, which
 // would lose it in a crash. So its writes are held back until the store has the message.
+//
+// In "threaded" mode the library only queues what it would write, and this file decides when the queue is flushed:
+// never while `holds_back_pubacks` is set, as it is by each message that arrives. Packets that must go out meanwhile
+// (PINGREQ, DISCONNECT, and the PUBACKs for a part of a batch) are encoded here and written straight to the socket. The
+// library's callbacks only collect what has arrived in `received_`.
 
 #include "mqtt/mqtt_session.hpp"
 
@@ -176,6 +181,8 @@ void MqttSession::acknowledge_only(std::span<const int> packet_ids) {
 
 void MqttSession::send_disconnect(bool forget) noexcept {
   constexpr std::string_view kDisconnect{"\xE0\x00", 2};
+  // An MQTT 5 DISCONNECT with a Session Expiry Interval (property 0x11) of 0, which makes the broker
+  // delete the session.
   constexpr std::string_view kWithExpiryOfZero{"\xE0\x07\x00\x05\x11\x00\x00\x00\x00", 9};
   if (write_directly_to_socket(forget ? kWithExpiryOfZero : kDisconnect) && !is_producer_) await_close();
 }

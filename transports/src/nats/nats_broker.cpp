@@ -45,6 +45,8 @@ bool is_nats_status_header(const std::string& name) {
   return ::strcasecmp(name.c_str(), "Status") == 0 || ::strcasecmp(name.c_str(), "Description") == 0;
 }
 
+/// Turns a reply into a receipt, whose tag is for now the request's number. A refusal counts as `no_topic`, which does
+/// not blame the message, unless the message is too large.
 Receipt nats_receipt(natsMsg* reply) {
   Receipt receipt{nats_request_number(reply), Receipt::Kind::no_topic};
   const std::string_view body = nats_body(reply);
@@ -73,7 +75,8 @@ class NatsProducer final : public IProducer {
   ~NatsProducer() override { api_.natsConnection_Close(connection_.get()); }
 
   void send(std::size_t tag, const Message& message) override {
-    // The tag won't do, because a caller may use it again and a second listener on the subject may answer late.
+    // Each request gets a new number for its reply subject. The tag won't do, because a caller may use it again, and a
+    // second listener on the subject may answer late.
     const std::size_t number = ++sent_count_;
     pending_[number] = {tag, &message};
     if (!is_nats_subject(message.topic, false) || (message.topic.starts_with('$') && !allows_system_subjects_))
@@ -86,7 +89,8 @@ class NatsProducer final : public IProducer {
       if (!is_nats_status_header(name))
         require_nats_ok(api_.natsMsgHeader_Add(request.get(), name.c_str(), value.c_str()), "can't send");
     std::string id;
-    // A stream compares the ids of all its subjects.
+    // A stream drops duplicate ids across all its subjects, so the default id includes the subject. `message.key` holds
+    // the value of the option `message_id`.
     percent_encode(id_includes_subject_ ? message.key + '~' + message.topic : message.key, transports::kInHeader, id);
     if (!id.empty()) require_nats_ok(api_.natsMsgHeader_Add(request.get(), "Nats-Msg-Id", id.c_str()), "can't send");
     const natsStatus status = api_.natsConnection_PublishMsg(connection_.get(), request.get());
@@ -114,8 +118,9 @@ class NatsProducer final : public IProducer {
   [[nodiscard]] std::string trouble() const override { return "no stream answers"; }
 
  private:
-  /// A forbidden subject gets no reply, and the library keeps only the last complaint: the others need a new
-  /// connection.
+  /// Throws if the connection is lost or the server has reported an error. A message to a forbidden subject gets no
+  /// reply, only such an error, and the library keeps just the last one. So the messages to the subject that it names
+  /// fail, and all other pending ones are sent again on a new connection.
   void throw_if_closed_or_forbidden(std::vector<Receipt>& receipts) const {
     const std::string why = nats_last_error(connection_.get());
     if (api_.natsConnection_IsClosed(connection_.get()))

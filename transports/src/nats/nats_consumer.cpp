@@ -1,5 +1,12 @@
 // The NATS consumer. It pulls batches from a durable JetStream consumer (a "group"), and acknowledges each message
 // after the store has it. NatsReadPosition detects messages that the stream has removed unread.
+//
+// Two cases need more than that:
+// - Messages that an earlier reader left unacknowledged are redelivered only after the group's ack_wait, and later ones
+//   would overtake them. So a new consumer first waits that long (`redelivery_wait_`), then fetches the redeliveries
+//   together, and sorts them by their sequence numbers.
+// - A group with max_deliver gives a message up after so many deliveries. From such a group, the consumer fetches no
+//   more than the store has room for.
 
 #include <algorithm>
 #include <thread>
@@ -22,8 +29,9 @@ struct NatsMessageOrStatus {
   std::string description{};
 };
 
-/// The library's parser takes the line after an empty value for that value, or drops all headers. It keeps their text
-/// between the reply subject and the body, each followed by a NUL.
+/// Returns the raw text of the message's headers, which libnats keeps in memory between the reply subject and the body,
+/// each followed by a NUL. The library's own parser is avoided, because after an empty value it takes the next line for
+/// that value, or drops all headers.
 std::string_view nats_header_text(natsMsg* received, std::string_view reply) {
   const char* begin = reply.data() + reply.size() + 1;
   const char* body = nats_body(received).data();
@@ -114,6 +122,7 @@ class NatsConsumer final : public IConsumer {
     unacknowledged_.clear();
   }
 
+  /// `+WPI` means "work in progress", and restarts the messages' ack_wait.
   void keep_alive() override { reply_to_first_messages(unacknowledged_.size(), "+WPI"); }
   void set_room(std::size_t count) override { store_capacity_left_ = count; }
   [[nodiscard]] bool ready() const override {
@@ -168,7 +177,8 @@ class NatsConsumer final : public IConsumer {
     return true;
   }
 
-  /// Returns false if the server has not answered.
+  /// Fills `unacknowledged_` within the group's limits. That takes one pull request, or several while redeliveries are
+  /// expected. Returns false if the server has not answered.
   bool fetch(Duration wait) {
     const jsConsumerConfig& limits = *consumer_info_->Config;
     // Redeliveries come in the order in which they fell due, so all of them are needed to sort them.
@@ -215,7 +225,9 @@ class NatsConsumer final : public IConsumer {
     return status;
   }
 
-  /// Throws unless it is one of the ordinary ends of a request. The next connection reads the group's limits anew.
+  /// Returns 0 for an ordinary end of a pull request (404: no messages, 408: expired, or a full batch), and
+  /// kStatusExceedsMaxBytes if the next message did not fit. Any other status is thrown, and the next connection reads
+  /// the group's limits anew.
   [[nodiscard]] std::uint64_t handle_end_of_request(const NatsMessageOrStatus& end) const {
     if (end.status == 404 || end.status == 408 || end.description == "Batch Completed") return 0;
     if (end.description == "Message Size Exceeds MaxBytes") return kStatusExceedsMaxBytes;
@@ -263,14 +275,15 @@ class NatsConsumer final : public IConsumer {
   NatsReplyInbox<NatsMessageOrStatus> inbox_;
   NatsReadPosition read_position_{settings_, group_};
   NatsDurableConsumer::Info consumer_info_{read_position_.open()};
-  std::uint64_t pending_message_count_{
-      consumer_info_->NumPending};  ///< The server's last count of messages that wait for the group.
+  /// The server's last count of messages that wait for the group.
+  std::uint64_t pending_message_count_{consumer_info_->NumPending};
   std::string pull_subject_{"$JS.API.CONSUMER.MSG.NEXT." + group_.stream_name() + '.' + group_.name()};
   std::vector<NatsMessageOrStatus> unacknowledged_;  ///< The list keeps the last receive() until that is acknowledged.
   std::size_t last_request_number_{0};
   std::size_t store_capacity_left_{SIZE_MAX};
   std::optional<Countdown> redelivery_wait_;
   Countdown next_group_query_{Duration{0}};
+  /// If this runs out between two fetches, messages may have waited long enough for the stream to remove them.
   Countdown fall_behind_deadline_{Duration{0}};
   Countdown stall_deadline_{settings_.timeout};  ///< The countdown limits the wait for a group that withholds messages.
   bool caught_up_{false};

@@ -61,6 +61,8 @@ std::string NatsDurableConsumer::timeout_text() const {
   return "no answer within " + format_duration(settings_.timeout);
 }
 
+/// Throws if the connection is lost or the server has reported an error. A refusal of STREAM.INFO does not count,
+/// because consuming does not need that permission.
 void NatsDurableConsumer::require_healthy_connection() const {
   const std::string why = nats_last_error(connection());
   if (!why.empty() && why.find(kStreamInfoSubjectPrefix) == std::string::npos) throw TransportError(why);
@@ -89,6 +91,7 @@ std::optional<NatsStreamInfo> NatsDurableConsumer::stream() {
   const std::string_view config = nats_json_member(*answer, "config");
   const std::string_view state = nats_json_member(*answer, "state");
   const std::vector<std::string> subjects = nats_json_strings(nats_json_member(config, "subjects"));
+  // A stream with sources or a subject transform may hold other subjects than those that it lists.
   const bool has_only_those = !subjects.empty() && nats_json_member(config, "sources").empty() &&
                               nats_json_member(config, "subject_transform").empty();
   const auto is_wanted = [&](const std::string& subject) { return nats_filter_covers(settings_.path, subject); };
@@ -113,7 +116,8 @@ void NatsDurableConsumer::throw_filter_mismatch(const std::string& filter) const
   throw TransportError("group '" + name_ + "' reads the subject '" + filter + "'; name another group");
 }
 
-// The client library does not know the list that servers have since 2.10.
+// Since version 2.10 a consumer may have a list `filter_subjects`. libnats does not know it, so it is read from
+// the server's JSON.
 void NatsDurableConsumer::require_matching_filter() {
   const std::string answer = request("$JS.API.CONSUMER.INFO." + stream_ + '.' + name_, "").value_or("");
   for (const std::string& filter :
@@ -134,6 +138,7 @@ NatsDurableConsumer::Info NatsDurableConsumer::fetch_info() const {
   return info;
 }
 
+/// Creates the group at the sequence number `start`, or for 0 at the stream's first message.
 NatsDurableConsumer::Info NatsDurableConsumer::create(std::uint64_t start) const {
   jsConsumerConfig config;
   api_.jsConsumerConfig_Init(&config);

@@ -12,8 +12,11 @@
 
 namespace waybill::brokers {
 
-/// Takes what is sent to the subjects `subject(NUMBER)`. Thread-compatible.
-/// The library's synchronous ways would take some messages of a stream for the server's own, and drop them.
+/// Subscribes to a private inbox, and queues each message that arrives there as an Item. A request names
+/// `subject(NUMBER)` as its reply subject, so that its answer can be recognized. Thread-compatible.
+///
+/// It uses a callback, because the library's synchronous calls would mistake some messages of a stream for status
+/// messages of the server, and drop them.
 template <class Item>
 class NatsReplyInbox {
  public:
@@ -23,6 +26,7 @@ class NatsReplyInbox {
     queue_->read = read;
     subject_prefix_ =
         create_nats_object("can't subscribe", api.natsInbox_Destroy, api.natsInbox_Create).get() + std::string{"."};
+    // The subscription gets a reference to the queue of its own, which `forget` deletes after the last callback.
     auto share = std::make_unique<SharedQueuePtr>(queue_);
     const natsMsgHandler on_message = [](natsConnection*, natsSubscription*, natsMsg* message, void* data) {
       SharedQueue& shared = **static_cast<SharedQueuePtr*>(data);

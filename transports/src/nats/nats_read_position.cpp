@@ -1,5 +1,12 @@
-// Tracks a JetStream consumer's position, and detects messages that were removed unread. nats_read_position.hpp
-// explains how.
+// Tracks how far a durable JetStream consumer (a "group") has read its stream, and detects messages that
+// were removed unread.
+//
+// The server skips removed messages without saying so. But each delivery has two numbers: the message's sequence number
+// in the stream, and the group's count of deliveries. A gap in the first without one in the second means that messages
+// were skipped. If both have a gap, another reader of the group got them; `alone` says that this is not so.
+//
+// The checkpoint is the text `DELIVERIES HIGHEST ACKNOWLEDGED CREATED`: the group's count of deliveries, the highest
+// sequence number that it has reached, the one up to which all is acknowledged, and the stream's time of creation.
 
 #include "nats/nats_read_position.hpp"
 
@@ -17,6 +24,8 @@ NatsReadPosition::NatsReadPosition(const Settings& settings, NatsDurableConsumer
   stream_creation_time_ = text;
 }
 
+/// Finds the group, or creates it. It compares group and stream with the checkpoint, reports what was lost while no
+/// consumer ran, and takes the group's present state as the new position.
 NatsDurableConsumer::Info NatsReadPosition::open() {
   stream_info_ = group_.stream();
   NatsDurableConsumer::Info info = group_.find();
@@ -27,6 +36,8 @@ NatsDurableConsumer::Info NatsReadPosition::open() {
   const bool comparable = stream_info_ && !stream_creation_time_.empty();
   const bool same_stream =
       !settings_.checkpoint.empty() && (lasted || (comparable && stream_info_->created == stream_creation_time_));
+  // With limits retention the stream keeps messages whether or not a group has them, so a deleted group can be created
+  // again where it stood.
   const bool keeps_all = same_stream && stream_info_ && stream_info_->has_limits_retention;
   if (comparable && !same_stream)
     add_loss({}, "stream '" + group_.stream_name() + "' was made anew; what was unread in the old one is gone");
@@ -39,11 +50,14 @@ NatsDurableConsumer::Info NatsReadPosition::open() {
   }
 
   const std::uint64_t delivered = info->Delivered.Consumer;
-  // The server counts a delivered message as acknowledged when its limits remove it.
+  // Messages were delivered but may not have been stored, and the stream now begins behind them. The group does not
+  // show that loss, because the server counts a delivered message as acknowledged when the stream's limits remove it.
   if (keeps_all && lasted &&
       (delivered > consumer_delivery_count_ || acknowledged_sequence_ < highest_seen_sequence_) &&
       stream_info_->first > acknowledged_sequence_ + 1)
     record_retention_loss({});
+  // The checkpoint's highest sequence number stays only if the group has delivered nothing since. A group that has
+  // never delivered starts after the acknowledged messages, and any other counts from its own position.
   if (!same_stream) acknowledged_sequence_ = 0;
   if (!same_stream || (delivered != 0 && delivered != consumer_delivery_count_))
     highest_seen_sequence_ = info->Delivered.Stream;
@@ -109,8 +123,8 @@ void NatsReadPosition::acknowledge(std::optional<std::uint64_t> before) {
   update_checkpoint_text();
 }
 
-/// Stops expecting redeliveries, because the server has gone on to other messages, and reports those that it gave up as
-/// lost. `held` of the unacknowledged messages are this reader's.
+/// Stops expecting redeliveries, because the server has gone on to other messages, and reports as lost those that it
+/// gave up after max_deliver. `held` is the number of unacknowledged messages that this reader has just received.
 void NatsReadPosition::stop_expecting_redeliveries(const jsConsumerInfo& info, std::uint64_t held) {
   const std::uint64_t missing = std::exchange(expected_redeliveries_, 0) + held;
   const std::uint64_t pending = std::max(held, static_cast<std::uint64_t>(info.NumAckPending));
@@ -119,7 +133,8 @@ void NatsReadPosition::stop_expecting_redeliveries(const jsConsumerInfo& info, s
                                   std::to_string(info.Config->MaxDeliver) + "; a new group would get them");
 }
 
-/// The group has come to the sequence number `to`, and has given this reader `fresh` messages on the way.
+/// Notes that the group has reached the sequence number `to`, and has given this reader `fresh` new messages on the
+/// way. The other numbers in between are a gap, which is reported as a loss if nothing else explains it.
 void NatsReadPosition::advance_and_detect_gap(std::uint64_t to, std::uint64_t fresh, bool alone) {
   const std::uint64_t gap = to > highest_seen_sequence_ + fresh ? to - highest_seen_sequence_ - fresh : 0;
   const std::uint64_t excused = std::min(gap, excused_deletions_);
@@ -127,7 +142,8 @@ void NatsReadPosition::advance_and_detect_gap(std::uint64_t to, std::uint64_t fr
   if (gap > excused && alone && !group_skips_messages_ && stream_info_ &&
       (stream_info_->filter_covers_all_subjects || (has_fallen_behind_ && stream_info_->has_limits_retention))) {
     stream_info_ = group_.stream();
-    // Other subjects leave gaps, too. Then only the stream's first message tells, and not whose the removed ones were.
+    // If the stream has other subjects, their messages leave gaps too. A loss then shows only in that the stream now
+    // begins behind the last message seen, and it can't be counted.
     if (stream_info_ && stream_info_->filter_covers_all_subjects)
       record_retention_loss(gap - excused);
     else if (stream_info_ && stream_info_->first > highest_seen_sequence_ + 1)

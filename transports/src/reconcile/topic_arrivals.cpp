@@ -48,6 +48,8 @@ class TopicArrivals final : public IArrivals {
   explicit TopicArrivals(const Url& url) : url_(url), settings_(scan_settings(url)), mapping_(kafka_broker(), url) {}
 
   std::vector<bool> contains(std::span<const std::string> numbers) override {
+    // The first call reads the topics. The numbers ascend from call to call, so one pass over the sorted
+    // ones serves all.
     if (scan_) read();
     std::vector<bool> found;
     for (const std::string& number : numbers) {
@@ -60,7 +62,9 @@ class TopicArrivals final : public IArrivals {
 
   Coverage coverage() override { return coverage_; }
 
-  // A broker of another name may belong to the same cluster or to another, so only arrivals can tell.
+  // Returns a function that tells whether the destination with this URL sends an event to one of the scanned topics.
+  // The answer is `unknown` if the topic's name needs more than the event, or if the two URLs have no broker in common,
+  // since a broker of another name may or may not belong to the same cluster.
   ReachOf reach_of(const std::string& text) const override {
     if (!text.starts_with("kafka:")) return {};
     const auto unknown = [](const Event&) { return Reach::unknown; };

@@ -1,4 +1,8 @@
 // Reads every committed record of Kafka topics for reconcile(), and finds out how far back each topic is complete.
+//
+// Each partition is read from its oldest offset (`first`) until `next` reaches `end`, which is the high watermark at
+// the partition's first answer, and INT64_MAX until then. It uses librdkafka's simple consumer, so it joins no group
+// and commits nothing.
 
 #include "reconcile/topic_scan.hpp"
 
@@ -102,7 +106,8 @@ Coverage TopicScan::read(const Visitor& visit) {
   return coverage();
 }
 
-// The library reports an end at the first open transaction, but committed records may lie behind that.
+// Moves the partition past a record, or to an end that the library reports. That end does not finish the scan by
+// itself, because it lies at the first open transaction, and committed records may be behind it.
 void TopicScan::advance(const TopicPartition& name, Partition& partition, const rd_kafka_message_t& record) const {
   if (partition.end == INT64_MAX) {
     std::int64_t low = 0;
@@ -129,7 +134,9 @@ std::string TopicScan::stall_reason() const {
                                          : last_connection_error_);
 }
 
-// A partition that begins at offset 0 and has no gaps has lost nothing. Transactions leave gaps too.
+// Works out from which time on the topics still have every record; Timestamp::max() means that any may be missing. A
+// partition that begins after offset 0 is complete only from its first record. Gaps between offsets come from
+// compaction or from transactions, so they count unless the topic's cleanup.policy is just `delete`.
 Coverage TopicScan::coverage() const {
   Coverage known;
   std::set<std::string> asked;

@@ -2,6 +2,15 @@
 //
 // Redis answers XADD before any replica has the entry, so a failover could lose it. If the option `replicas` asks for
 // that, an entry is confirmed only after a later WAIT has counted enough replicas. See replication.hpp.
+//
+// Replies come in the order of the commands, which `commands_awaiting_reply_` records. The tag of an answered XADD
+// waits in `unreplicated_tags_` until a "replication check" passes. That check depends on the option:
+// - `replicas=0`: there is none, and the XADD's own reply confirms the entry.
+// - `replicas=N`: a WAIT for N replicas.
+// - `replicas=all`: a WAIT for all that the primary has, followed by INFO, if that is allowed, to notice a failover.
+//
+// After a failed check the producer reports Hold::stall. The caller then sends nothing more but keeps the connection,
+// and each collect() checks again.
 
 #include <algorithm>
 #include <array>
@@ -118,6 +127,9 @@ class StreamProducer final : public IProducer {
     ask(CommandKind::replication, {"INFO", "replication"});
   }
 
+  /// Handles the reply to the oldest command. A case returns if a further reply must come before entries can
+  /// be confirmed. The last reply of a check, or an XADD's reply if there are no checks, reaches the code
+  /// after the switch.
   void handle_reply(const Request& request, const redisReply& reply, std::vector<Receipt>& receipts) {
     switch (request.command_kind) {
       case CommandKind::xadd:
@@ -137,7 +149,8 @@ class StreamProducer final : public IProducer {
         update_primary_info(parse_primary_info(info_text_.append(info_reply_text(reply))));
     }
     is_checking_replication_ = false;
-    // Only this connection can ask for its entries again: WAIT speaks of the writes of the client that sends it.
+    // Unless a failover is suspected, the connection is kept and the check repeated. A new connection could not ask
+    // about these entries, because WAIT covers only the writes of the client that sends it.
     if (!enough_replicas(confirming_replicas_, required_replicas_)) throw_if_failover_suspected();
     replication_failure_ = enough_replicas(confirming_replicas_, required_replicas_) ? "" : too_few_replicas_text();
     if (replication_failure_.empty())
@@ -197,7 +210,8 @@ class StreamProducer final : public IProducer {
     throw TransportError(pending_disconnect_reason_.empty() ? reason : pending_disconnect_reason_);
   }
 
-  /// Beyond its buffer's limit Redis hangs up without a word. A crash looks the same, so the limit is asked for.
+  /// Returns the next reply, or null if none has come yet. Redis hangs up without an error on a message that exceeds
+  /// client-query-buffer-limit. A crash looks the same, so if a large message was pending, the limit is asked for.
   Reply next_reply(std::vector<Receipt>& receipts) try {
     return connection_.next_reply();
   } catch (const TransportError& error) {
@@ -228,13 +242,13 @@ class StreamProducer final : public IProducer {
   const Settings& settings_;
   Host host_;
   std::string maxlen_{std::to_string(settings_.options.integer("maxlen"))};
-  std::int64_t required_replicas_{
-      configured_replica_count(settings_).value_or(0)};  ///< The number of replicas that must confirm.
+  /// The number of replicas that must confirm.
+  std::int64_t required_replicas_{configured_replica_count(settings_).value_or(0)};
   std::int64_t confirming_replicas_{0};  ///< The number of replicas that have every entry which is answered.
   std::optional<PrimaryInfo> primary_;   ///< It is set with `replicas=all`, if the server tells.
   std::string info_text_;
-  Duration wait_command_timeout_{
-      std::min<Duration>(settings_.timeout / 2, kMaxWaitCommandTimeout)};  ///< One WAIT takes so long at most.
+  /// One WAIT takes so long at most.
+  Duration wait_command_timeout_{std::min<Duration>(settings_.timeout / 2, kMaxWaitCommandTimeout)};
   bool is_checking_replication_{false};     ///< A replication check has been sent, and is not answered yet.
   std::string replication_failure_;         ///< Why the last replication check failed, or empty.
   Countdown answer_deadline_{Duration{0}};  ///< If it is over before the next check's answer, the primary is silent.

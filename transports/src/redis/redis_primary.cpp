@@ -15,8 +15,8 @@ namespace {
 
 constexpr std::int64_t kMaxReplicaCount = 1000;
 
-/// What is known of each host. It is global, because a failover ends connections, and a change of rules ends
-/// transports.
+/// What is known of each host. It is global so that it outlives connections, which a failover ends, and transports,
+/// which a change of the routing rules replaces.
 struct FailoverStatesByHost {
   std::mutex mutex;
   std::map<std::string, HostFailoverState> by_host;
@@ -27,7 +27,8 @@ FailoverStatesByHost& failover_states() {
   return all;
 }
 
-/// Each Sentinel subscribes to this channel on the servers that it watches.
+/// Returns whether a Sentinel watches the host, or nullopt if the host does not tell. Each Sentinel subscribes to the
+/// channel `__sentinel__:hello` on the servers that it watches.
 std::optional<bool> is_watched_by_sentinel(const Settings& settings, const Host& host) try {
   const auto connection = std::make_unique<Connection>(settings, host);
   const auto ask = [&]() -> std::optional<bool> {
@@ -102,6 +103,8 @@ std::optional<PrimaryInfo> query_replication_info(Connection& connection) {
   return parse_primary_info(info.append(info_reply_text(*connection.call({"INFO", "replication"}))));
 }
 
+// Counts the replicas of a server that refuses INFO. A WAIT for more replicas than there are times out, and returns how
+// many have answered.
 std::optional<PrimaryInfo> count_replicas_with_wait(Connection& connection) {
   const Reply reply = connection.call({"WAIT", std::to_string(kMaxReplicaCount), "200"});
   return reply->type == REDIS_REPLY_INTEGER ? std::optional{PrimaryInfo{reply->integer}} : std::nullopt;
@@ -111,7 +114,9 @@ bool has_other_primary(const Settings& settings, const Host& host) {
   return ask_other_hosts(settings, host, {}).other_primary != OtherPrimaryRelation::none;
 }
 
-// The other hosts are asked after this one, so a replica that it has lost to a promotion shows as a primary.
+// Returns how many replicas must confirm an entry under `replicas=all`, and throws while a failover may be under way.
+// `primary` is what `host` has just said, if it tells. The other hosts are asked after that, so a replica that it has
+// lost to a promotion shows as a primary.
 std::int64_t required_replicas_for_all(const Settings& settings, const Host& host,
                                        const std::optional<PrimaryInfo>& primary) {
   const OtherHostsSummary others = ask_other_hosts(settings, host, primary.value_or(PrimaryInfo{}));

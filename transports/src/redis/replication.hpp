@@ -30,12 +30,13 @@ inline constexpr std::chrono::seconds kMaxFailoverDuration{30};
 /// What a primary says about its replication. Without the right to INFO, only `replicas` is known.
 struct PrimaryInfo {
   std::int64_t replicas{0};  ///< Those that are online and not `silent_replicas`. WAIT counts no other.
+  /// Whether a replica was connected lately, as its replication backlog shows.
   std::optional<bool> had_replicas{};
   std::string replication_id{};           ///< Its replication id, which is new after each promotion.
   std::string previous_replication_id{};  ///< The history that it was promoted from.
   std::uint64_t replica_sync_count{0};    ///< It grows whenever a replica connects, also one that has left again.
-  std::int64_t silent_replicas{
-      0};  ///< Replicas that are silent for kMaxFailoverDuration. Redis drops them only at `repl-timeout`.
+  /// Replicas that have been silent for kMaxFailoverDuration. Redis drops them only at `repl-timeout`.
+  std::int64_t silent_replicas{0};
 
   bool operator==(const PrimaryInfo&) const = default;
 };
@@ -104,18 +105,24 @@ struct HostFailoverState {
   if (primary.replicas < replicas_before)
     return "it has only " + std::to_string(primary.replicas) + " of its " + std::to_string(replicas_before) +
            " replicas";
-  // A backup with `redis-cli --rdb` leaves a backlog too, so that alone must not hold up a server without Sentinel.
+  // A primary without replicas is suspect if it had some lately or a Sentinel watches it, and neither is
+  // known to be false. A backup with `redis-cli --rdb` leaves a backlog too, so that alone must not hold up a
+  // server without Sentinel.
   const bool is_denied = primary.had_replicas == false || seen.has_sentinel == false;
   const bool is_affirmed = primary.had_replicas == true || seen.has_sentinel == true;
   return primary.replicas == 0 && is_affirmed && !is_denied ? "it has no replica left" : "";
 }
 
-/// Returns why nothing may be sent to this primary now. If the text is empty, all its replicas confirm an entry.
+/// Returns why nothing may be sent to this primary now, or an empty text if it is trusted, and updates `known`. A
+/// primary whose successor was seen is never trusted. On weaker evidence of a failover, it is trusted again once the
+/// observation has stayed the same for kMaxFailoverDuration.
 [[nodiscard]] inline std::string failover_wait_reason(FailoverObservation seen, HostFailoverState& known,
                                                       std::chrono::steady_clock::time_point now) {
   if (seen.other_primary == OtherPrimaryRelation::successor)
     return "it is the old primary: another of the URL's hosts has been promoted";
-  // Events have waited for a silent replica already, and it is no news when Redis drops it.
+  // If silent replicas explain all that are missing, their silence has lasted kMaxFailoverDuration already, and no
+  // further wait is needed. Their count is left out of the observation, so that the wait does not start again when
+  // Redis drops them.
   const std::int64_t silent_replicas = std::exchange(seen.primary.silent_replicas, 0);
   const bool has_waited = silent_replicas > 0 && seen.other_primary == OtherPrimaryRelation::none &&
                           seen.primary.replicas + silent_replicas >= known.replicas;

@@ -3,6 +3,10 @@
 // A topic that is deleted and created again counts its offsets from zero, and no broker says so. Reading on at the
 // old offset would skip messages. So after each pull the consumer fetches the last message that it had read once more
 // (the "check"), and hands the new messages on only if that one is still there.
+//
+// Each queue has a QueueCursor, with at most one pull and one check in flight. A pull's messages wait in
+// `undecoded_messages` until the check sets `is_last_read_verified`. The offsets are also saved in the store, as the
+// checkpoint, which is used where the broker has no offset for the group.
 
 #include <algorithm>
 #include <set>
@@ -53,7 +57,8 @@ class Consumer final : public IConsumer {
 
   std::vector<Message> receive(Duration wait) override {
     last_received_.clear();
-    commit();  // The commit makes up for a commit that was put off because of a loss.
+    // This makes up for the commit below, if the last call has left it out.
+    commit();
     restart_if_queues_changed();
     std::vector<Message> messages = take_unread_messages();
     for (const Countdown time{wait}; messages.empty();) {
@@ -62,7 +67,8 @@ class Consumer final : public IConsumer {
       messages = take_unread_messages();
       if (time.has_expired()) break;
     }
-    if (losses_.empty()) commit();  // After a commit, losses could not be found again.
+    // The caller must record a loss first, because after the commit no later run could detect it again.
+    if (losses_.empty()) commit();
     return messages;
   }
 
@@ -141,7 +147,8 @@ class Consumer final : public IConsumer {
     const PositionsByTopic before = queue_positions_;
     for (const Queue& queue : queues_) {
       if (queue.address.empty()) continue;
-      // A queue that was added since has begun at zero.
+      // A queue that was added to a known broker is expected from offset 0, so that messages removed from it count as
+      // lost. On an unknown broker, reading begins at the oldest message, and nothing before that is a loss.
       const PartitionPosition unknown = before.contains(queue.broker) ? PartitionPosition{0} : PartitionPosition{};
       const PartitionPosition& place =
           queue_positions_[queue.broker].try_emplace(number_of(queue), unknown).first->second;
@@ -227,6 +234,8 @@ class Consumer final : public IConsumer {
     const std::int64_t oldest = offset_in(response, "minOffset");
     const bool vouched_for = cursor.committed || cursor.last_read;
     cursor.end = offset_in(response, "maxOffset");
+    // An offset beyond the queue's end shows a recreated topic. So might one that neither the broker's committed offset
+    // nor a last-read message vouches for, and then it is safer to repeat messages than to skip them.
     if (cursor.next > cursor.end || (!vouched_for && cursor.next > oldest)) return restart_from_beginning(cursor);
     if (cursor.next != PartitionPosition::kOldestOffset && cursor.next < oldest)
       losses_.push_back(loss_to_retention(
@@ -250,6 +259,7 @@ class Consumer final : public IConsumer {
     cursor.is_last_read_verified = true;
   }
 
+  /// Resets the cursor so that the queue is read from its oldest message, and reports the topic as recreated.
   void restart_from_beginning(QueueCursor& cursor) {
     cursor = {cursor.queue, cursor.committed};
     if (!std::exchange(has_reported_recreation_, true)) losses_.push_back(loss_to_recreated_topic(settings_.path));

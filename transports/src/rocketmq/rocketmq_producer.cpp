@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::size_t kFrameHeaderReserveBytes = 65536;
 
+/// Says whom a refusal concerns: `rejected` blames the message, `no_topic` its topic, and `no_broker` the whole
+/// connection. `again` only has the message sent once more.
 Receipt::Kind kind_of_refusal(const Response& response) {
   switch (response.code) {
     case Code::message_illegal:
@@ -50,6 +52,7 @@ class Producer final : public IProducer {
                                  "broker " + queue.broker + " has no master");
     }
     const auto now = std::chrono::floor<std::chrono::milliseconds>(SystemClock{}.now().time_since_epoch());
+    // The request SEND_MESSAGE_V2 names its fields with single letters.
     Fields fields{{"a", group_},
                   {"b", message.topic},
                   {"c", kAutoCreateTemplateTopic},

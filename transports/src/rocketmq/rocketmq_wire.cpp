@@ -1,4 +1,10 @@
 // Encodes and decodes the frames, routes and messages of RocketMQ's remoting protocol. It does no I/O.
+//
+// Numbers are big-endian. A frame has these parts:
+// - the length of the rest, in 4 bytes;
+// - the header's format, JSON or binary, in 1 byte, and its length in 3;
+// - the header, with the operation or response code, the request's id, flags, a remark and named fields;
+// - the body, which is JSON for a route, and a sequence of stored messages for a pull.
 
 #include "rocketmq/rocketmq_wire.hpp"
 
@@ -92,7 +98,7 @@ std::uint32_t read_binary_header(std::string_view header, Response& response) {
   return flags;
 }
 
-/// Older name servers write {0:"host:port"}.
+/// Puts quotes around numeric keys, because older name servers write {0:"host:port"}, which is not JSON.
 std::string with_quoted_keys(std::string_view text) {
   std::string json;
   while (!text.empty()) {
@@ -105,7 +111,8 @@ std::string with_quoted_keys(std::string_view text) {
   return json;
 }
 
-/// DELAY, TRAN_MSG, __SHARDINGKEY and many more steer the broker, and each version adds some.
+/// Returns whether the name is all capitals, digits and `_`, or begins with `__`. Such properties (DELAY, TRAN_MSG,
+/// __SHARDINGKEY) steer the broker, and each version adds some, so none is passed on as a header in either direction.
 bool is_system_property(std::string_view name) {
   return name.starts_with("__") ||
          name.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
@@ -207,6 +214,7 @@ std::optional<Response> consume_response(std::string_view& bytes) {
 
 std::vector<Queue> queues_of(std::string_view route, Access access) try {
   const auto json = nlohmann::json::parse(with_quoted_keys(route));
+  // Among the addresses of a broker, the id 0 is its master. `perm` is a bit mask of the values of Access.
   Fields masters;
   for (const auto& broker : json.at("brokerDatas"))
     masters[broker.at("brokerName").get<std::string>()] = broker.at("brokerAddrs").value("0", "");
@@ -225,6 +233,8 @@ std::vector<Queue> queues_of(std::string_view route, Access access) try {
   malformed();
 }
 
+/// Chooses the queue as Java's SelectMessageQueueByHash does. The key is decoded from UTF-8, and a code point above
+/// U+FFFF is hashed as a surrogate pair.
 std::size_t queue_of_key(std::string_view key, std::size_t count) {
   std::uint32_t hash = 0;  // String.hashCode(), which is over UTF-16
   while (!key.empty()) {

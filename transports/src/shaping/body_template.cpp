@@ -3,6 +3,11 @@
 // The Mustache library passes only a tag's name to its source of values. It can't escape for JSON, and does not limit
 // its work. So the template is rewritten once: each tag's name becomes an index into a table, which says what kind of
 // tag it is, how its value is escaped, and what it costs against the limit on work.
+//
+// TemplateReader does the rewriting. With the bytes 1 and 2 as delimiters, shown here as < and >, the template
+// `{{#payload.items}}{{sku}}{{/payload.items}}` becomes `<#0><&1></0>`. The `&` turns off the library's own escaping.
+// For each event, EventValues then answers the library's look-ups of those indexes. A "round" is one repetition of a
+// section, for one item of its list.
 
 #include "shaping/body_template.hpp"
 
@@ -41,7 +46,7 @@ constexpr std::array<std::string_view, 12> kTemplateVariableNames{
 /// Says where in XML or HTML a value stands.
 enum class MarkupContext { text, attribute, comment, cdata };
 
-/// The template's own text in front of the value decides its place.
+/// Returns the context of a value that follows this text of the template.
 MarkupContext markup_context_after(std::string_view markup) {
   const auto is_within = [markup](std::string_view opening, std::string_view closing) {
     const std::size_t at = markup.rfind(opening);
@@ -68,6 +73,7 @@ std::string markup_escaped(const std::string& value, MarkupContext markup_contex
     else if (static_cast<unsigned char>(c) < ' ' && !is_json_blank(c))
       text += kReplacement;
     else
+      // U+FFFE and U+FFFF differ from U+FFFD only in their last byte.
       text += (c == '\xBE' || c == '\xBF') && text.ends_with("\xEF\xBF") ? kReplacement.back() : c;
   }
   return text;
@@ -81,8 +87,8 @@ struct TemplateTag {
   std::size_t render_cost;        ///< The cost is charged for the look-up and for each round of a section.
 };
 
-/// Calls `drop(at)` for each comma of JSON text that is followed by `]` or `}`: Mustache can't tell a list's last
-/// round.
+/// Calls `drop(at)` for each comma of JSON text that is followed by `]` or `}`. Templates leave such commas, because
+/// Mustache can't tell a list's last round from the others.
 template <class Drop>
 void find_trailing_commas(std::string_view json, const Drop& drop) {
   JsonStringState state;
@@ -187,8 +193,9 @@ class TemplateReader {
     return std::to_string(tags.size() - 1);
   }
 
-  /// Tries the template with one round of each section, and then with each inverted section in place of its opposite.
-  /// Every character stays where it is, so a fault in the sample is at its place in the template.
+  /// Checks that a sample rendering is valid JSON. The sample has `0` for each value, and one round of each section.
+  /// With `inverted`, it has the inverted sections in place of their opposites. Every character stays where it is, so a
+  /// fault in the sample is at its place in the template.
   void check_json(const TemplateNode& root, bool inverted) const {
     std::string sample(text_.size(), ' ');
     write_sample_rendering(root, inverted, sample);
@@ -253,6 +260,8 @@ class EventValues final : public mustache::basic_context<std::string> {
     return &text_;
   }
 
+  /// The library calls this at the start of each round, with an item of the list that get() has returned. The items are
+  /// dummies, and only their index tells which JSON value is meant.
   void push(const mustache::data* round) override {
     spend_render_budget(section_.render_cost);
     const SectionItems& items = *section_.items;
@@ -309,6 +318,8 @@ class EventValues final : public mustache::basic_context<std::string> {
     return value;
   }
 
+  /// Returns the values for which a section is repeated: the elements of an array, none for a missing value, `null`,
+  /// `false` or `""`, and otherwise the value itself.
   const SectionItems& section_items_of(std::string_view value) const {
     const auto [found, is_new] = section_items_.try_emplace(value.data());
     SectionItems& items = found->second;
@@ -363,6 +374,7 @@ BodyTemplate::BodyTemplate(const std::string& option, const std::string& text, B
 
 BodyTemplate::~BodyTemplate() = default;
 
+/// Returns the event's new payload. A payload is always JSON, so a body of another type is returned as a JSON string.
 std::string BodyTemplate::render(const Event& event) {
   EventValues values(compiled_->tags, compiled_->type, event);
   const std::string rendered = compiled_->template_with_tag_indexes.render(values);

@@ -1,4 +1,7 @@
 // Implements the URL option `fields`, which keeps only the named members of a JSON payload.
+//
+// The names are kept as a tree of Members. With `fields=id,items.sku`, the payload
+// `{"id":1,"note":"x","items":[{"sku":"a","count":2}]}` becomes `{"id":1,"items":[{"sku":"a"}]}`.
 
 #include "shaping/field_picker.hpp"
 
@@ -48,7 +51,8 @@ std::string FieldPicker::pick(std::string_view payload) const {
   return picked;
 }
 
-// An array is entered for its objects only, so the names bound the depth, and the payload does not.
+// Appends the object or array `value` with only the wanted members. Of an array, each object is picked from and all
+// other elements are dropped. So the names bound the depth of the recursion, and the payload does not.
 void FieldPicker::append_picked(const Member& wanted, std::string_view value, std::string& out) {
   out += value.front();
   const std::size_t empty = out.size();

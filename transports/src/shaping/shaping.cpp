@@ -1,5 +1,9 @@
 // "Shaping" rewrites an event's payload just before it is sent, by the URL options `fields` and `template`. It is a
 // decorator around any transport. The stored event stays unchanged.
+//
+// A relay uses a transport in one of two ways, and both are wrapped. ShapingTransport::deliver() takes a whole batch.
+// ShapingSender stands between the relay's window of claimed events (IWindow) and a sender that takes them from it one
+// by one, and gives that sender shaped copies.
 
 #include "shaping/shaping.hpp"
 
@@ -27,7 +31,8 @@ constexpr std::array<OptionSpec, 3> kShapingOptions{{
     {"template_file", OptionType::text, "", "file that holds the Mustache template"},
 }};
 
-/// A relay sizes its batches and windows by the stored payloads, and a template can make much of little.
+/// No further event is shaped while shaping has added more than this to the payloads under way. A relay sizes its
+/// batches and windows by the stored payloads, and a template can make a large body of a small one.
 constexpr std::size_t kMaxAddedPayloadBytes = 16U << 20;
 
 /// Thread-compatible.
@@ -187,7 +192,9 @@ class ShapingTransport final : public ITransport {
   }
 
  private:
-  /// An event is rejected only in its turn. The transport's own outcomes keep the order, and may say `claim_again`.
+  /// Turns a rejection into `not_attempted` if an earlier event of its aggregate was not delivered, since an
+  /// event may be rejected only in its turn. Other outcomes are left alone: they keep the order already, and
+  /// may say `claim_again`.
   static void defer_out_of_order_rejections(std::span<const Event> events, std::span<Outcome> outcomes) {
     StoppedAggregates stopped;
     for (std::size_t at = 0; at < events.size(); ++at) {
@@ -197,11 +204,13 @@ class ShapingTransport final : public ITransport {
   }
 
   std::unique_ptr<PayloadRewriter> rewriter_;
-  std::unique_ptr<ShapingSender> sender_;  ///< It ends last, since the transport may refer to its events.
+  /// It is destroyed after `inner_`, which may still refer to its shaped events.
+  std::unique_ptr<ShapingSender> sender_;
   std::unique_ptr<ITransport> inner_;
 };
 
-/// Registries keep views of a table, so it lives as long as the program.
+/// Returns a transport's options followed by kShapingOptions. Registries keep only a view of that table, so it is built
+/// once and never freed.
 std::span<const OptionSpec> with_shaping_options(std::span<const OptionSpec> own) {
   static std::mutex mutex;
   static auto& tables = *new std::map<const OptionSpec*, std::vector<OptionSpec>>;

@@ -1,5 +1,9 @@
 // The main loop of a source, which copies messages from a broker, or rows from a database's log, into the store. It
 // receives a batch, stores it, and only then acknowledges it.
+//
+// SourceKind (`kind_`) has what differs between brokers and logs. A "drain" is a run that ends when nothing more comes.
+// A "loss" stands for messages that can no longer be read, as after retention. The source's losses and its "place",
+// which is the consumer's checkpoint, are kept in metadata entries of the store.
 
 #include <algorithm>
 #include <atomic>
@@ -62,7 +66,8 @@ class BrokerSource final : public IEventSource {
 
   [[nodiscard]] SourceStatus status() const override { return health_.status(); }
 
-  // A source that ends by itself (a drain, or a `count`) stops renewing its lease, but its events must still go out.
+  // With a store in memory, a log's events may be delivered only while this relay holds the lease as the log's reader.
+  // A source that ends by itself (a drain, or a `count`) stops renewing that lease, but its events must still go out.
   [[nodiscard]] bool allows_delivery() const noexcept override {
     if (kind_.allows_delivery == nullptr || sink_.is_durable() || is_draining_ || options_.count != 0) return true;
     return is_open_ && kind_.allows_delivery(*consumer_);
@@ -114,6 +119,7 @@ class BrokerSource final : public IEventSource {
     if (has_taken || !was_ready) idle_since_ = now;
     if (options_.count != 0 && sink_.counts().taken >= options_.count) return false;
     if (!is_draining_) return true;
+    // A broker may just be slow to send, so its drain ends only after about one kReceiveWait without a message.
     const bool drained =
         consumer_->ready() && (kind_.is_ready_only_at_end || now - idle_since_ >= kReceiveWait * 9 / 10);
     if (drained && !trouble.empty()) throw TransportError(trouble);

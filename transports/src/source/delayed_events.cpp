@@ -1,5 +1,10 @@
 // Applies later changes of a table's rows to delayed events, which were read from the database's log but are not due
 // yet. Only inserts are read from the log, so the table is polled for rows that were cancelled, deleted or rescheduled.
+//
+// An event finds its row by a "reference", a text that it keeps in a header (row_header()). The references of this
+// source's delayed events begin with `reference_prefix_`. An event's due time is its `next_retry_time`. Each poll
+// compares the events that are about to be due, and one page of the others. While the table can't be queried,
+// postpone_imminent() keeps delaying the imminent ones, so that none goes out that may have been cancelled.
 
 #include "source/delayed_events.hpp"
 
@@ -61,20 +66,23 @@ bool DelayedEvents::start_poll_if_due() {
 void DelayedEvents::sync_with_rows(const LookUpRowStates& look_up) {
   if (!has_seen_delayed_events_ || (has_synced_since_postponing_ && !start_poll_if_due())) return;
   const Timestamp now = store_.now();
+  // The first poll, and the first after an outage, covers all events that may have been postponed.
   if (!has_synced_since_postponing_)
     for_all_due_before(now + 2 * kPostponeDuration, [&](const Events& some) { apply_row_changes(some, look_up); });
   has_synced_since_postponing_ = true;
   Events imminent = only_delayed_before(store_.sample_backlog(kMaxImminentEvents), now + kImminentDueWindow);
   apply_row_changes(imminent, look_up);
   Events others = only_delayed_before(next_pending_page(sweep_cursor_), Timestamp::max());
+  // The imminent ones were just compared, unless there were too many for the sample.
   std::erase_if(others, [&](const Event& one) {
     return *one.next_retry_time < now + kImminentDueWindow && imminent.size() < kMaxImminentEvents;
   });
   apply_row_changes(others, look_up);
 }
 
-// An event nearly always has the number that its row gives, and is found by that. But a number that is made of a key
-// may have got a suffix (RowEventNumberAssigner), and then all pending events must be searched.
+// Compares the events of rows whose deletion the log has shown. An event nearly always has the number that its row
+// gives, and is found by that. But a number that is only the row's key, as `home` indicates, may have got a suffix
+// (RowEventNumberAssigner), and then all pending events must be searched.
 void DelayedEvents::sync_deleted_rows(std::span<const LogEvent> rows, const LookUpRowStates& look_up) {
   if (!has_seen_delayed_events_) return;
   Events found;
@@ -114,8 +122,9 @@ void DelayedEvents::postpone_imminent() {
   polled_at_ = steady_time();
 }
 
-// `waybill send` sets an event's due time to its update time. Such an event is left out, so that the row can't override
-// the operator.
+// Keeps this source's delayed events that were never claimed (`version` is 0) and are due before `until`.
+// `waybill send` sets an event's due time to its update time. Such an event is left out, so that the row can't
+// override the operator.
 DelayedEvents::Events DelayedEvents::only_delayed_before(Events events, Timestamp until) const {
   std::erase_if(events, [&](const Event& one) {
     return one.publish_status != Status::pending || one.version != 0 || !one.next_retry_time ||
@@ -139,6 +148,8 @@ void DelayedEvents::for_all_due_before(Timestamp until, const std::function<void
   while (after);
 }
 
+/// Looks up the events' rows. It cancels the events whose rows are no longer wanted, and gives the others their rows'
+/// due times. The changes are grouped by the new time, with nullopt for a cancellation.
 void DelayedEvents::apply_row_changes(const Events& events, const LookUpRowStates& look_up) {
   if (events.empty()) return;
   std::vector<std::string> references;

@@ -20,6 +20,8 @@ namespace waybill::input {
 class DelayedEvents {
  public:
   static constexpr Duration kPollInterval = std::chrono::milliseconds{400};
+  /// Returns the state of each row, or nullopt where the table can't tell. A row is named by its "reference", a text
+  /// that its event keeps in a header (LogRow::kReference).
   using LookUpRowStates = std::function<std::vector<std::optional<RowState>>(std::span<const std::string>)>;
 
   DelayedEvents(IEventRepository& store, const std::string& source);
@@ -54,8 +56,9 @@ class DelayedEvents {
   const std::string metadata_name_;
   const std::string reference_prefix_;  ///< How the references of this source's delayed events begin.
   bool has_seen_delayed_events_{false};
-  bool has_synced_since_postponing_{false};  ///< sync_with_rows() was called since the last postpone_imminent(), so no
-                                             ///< event is postponed or overlooked.
+  /// sync_with_rows() was called since the last postpone_imminent(), so no event is postponed or overlooked.
+  bool has_synced_since_postponing_{false};
+  /// The next poll's page of pending events begins after this id.
   std::optional<std::int64_t> sweep_cursor_;
   Duration polled_at_{};
 };

@@ -1,6 +1,11 @@
 // Implements the option delete_after: it finds the rows of the application's table whose events have been delivered,
 // and has them deleted. DeliveredRows does so for a store that keeps its finished events, and RowsOfPurgedEvents for a
 // store that purges them.
+//
+// An event names its row by a "reference", a text that it keeps in a header (row_header()). DeliveredRows goes through
+// the events once in the order of their ids, and remembers the ranges of ids whose rows have to wait. It rescans each
+// range after a growing pause, and saves the id before the first range, from which a restart continues.
+// RowsOfPurgedEvents remembers each row as it is read, and deletes it once its event has left the store.
 
 #include "source/delivered_rows.hpp"
 
@@ -34,6 +39,9 @@ std::size_t bytes_of(const std::vector<std::string>& references) {
 
 }  // namespace
 
+/// Returns the earliest time at which the event's row may be deleted, which is `age` after its delivery, or nullopt if
+/// the row must be kept. While the event is unfinished or a subscription has yet to get it, the result lies after
+/// `now`, and only says when to check again.
 std::optional<Timestamp> row_deletion_time(const Event& event, bool awaits_subscription, Duration age, Timestamp now) {
   const Timestamp later = now + Duration{1};
   if (event.publish_status == Status::cancelled) return std::nullopt;
@@ -94,6 +102,8 @@ DeliveredRows::Ranges DeliveredRows::erase_due_rows_of(std::span<const Event> ev
     failure_ = error;
     is_erased = false;
   }
+  // Each run of consecutive events whose rows wait becomes one range. It is due when its first row is, but not before
+  // `rescan_interval` has passed.
   Ranges left;
   bool follows_waiting = false;
   for (const Event& event : ours) {
@@ -136,6 +146,7 @@ bool DeliveredRows::rescan_due_range(const EraseRows& erase) {
   const Duration longest = std::max<Duration>(
       {kDefaultMaxRescanInterval, min_recheck_interval_, std::chrono::seconds{std::ssize(waiting_ranges_)}});
   Ranges left = erase_due_rows_of(events, std::min(4 * range->rescan_interval, longest), erase);
+  // The part of the range that did not fit into this scan stays due.
   if (events.size() == limit && events.back().id < range->last) left.emplace_back(*range).first = events.back().id + 1;
   waiting_ranges_.insert(waiting_ranges_.erase(range), left.begin(), left.end());
   return true;
@@ -184,6 +195,8 @@ void RowsOfPurgedEvents::for_each_event(const std::function<void(const Event&)>&
   }
 }
 
+/// Returns and forgets the rows for which the store has no event any more, neither with their reference nor
+/// with their number.
 RowsOfPurgedEvents::References RowsOfPurgedEvents::take_due_rows() {
   if (rows_with_stored_events_.empty()) return {};
   std::unordered_set<std::string> needed;
@@ -197,7 +210,8 @@ RowsOfPurgedEvents::References RowsOfPurgedEvents::take_due_rows() {
   return due;
 }
 
-// The new rows go first. A list that fails goes to the end, so each is tried in its turn.
+// Deletes the rows that have just become due, and then the lists whose deletion has failed before. A list that fails
+// goes to the end, so each is tried in its turn. Lists beyond `max_retry_list_bytes_` are given up.
 void RowsOfPurgedEvents::erase_due(const EraseRows& erase) {
   is_error_transient_ = true;
   std::size_t bytes = 0;

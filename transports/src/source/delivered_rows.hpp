@@ -67,8 +67,8 @@ class DeliveredRows {
   std::optional<std::int64_t> highest_scanned_id_;  ///< The events up to this id have been scanned at least once.
   std::optional<std::int64_t> saved_checkpoint_;  ///< The store's metadata entry says that no row waits up to this id.
   Ranges waiting_ranges_;                         ///< The ranges are sorted by id.
-  std::optional<StorageError>
-      failure_;  ///< An error of EraseRows, which erase_some_due_rows() throws after its other work.
+  /// An error of EraseRows, which erase_some_due_rows() throws after its other work.
+  std::optional<StorageError> failure_;
 };
 
 /// Finds the rows to delete for a store in memory. Thread-confined. Such a store purges each event as soon as it is
@@ -112,8 +112,8 @@ class RowsOfPurgedEvents {
   const std::size_t max_retry_list_bytes_;
   std::vector<Row> rows_being_stored_;
   std::vector<Row> rows_with_stored_events_;
-  std::deque<References>
-      deletion_batches_;  ///< Each list is deleted on its own, so that one that fails holds up no other.
+  /// Each list is deleted on its own, so that one that fails holds up no other.
+  std::deque<References> deletion_batches_;
   std::size_t abandoned_rows_{0};
   bool is_error_transient_{true};
 };

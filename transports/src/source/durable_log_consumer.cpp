@@ -1,5 +1,6 @@
 // Follows a database's log (binlog or WAL) into a durable store, which keeps both the events and the position in the
-// log. log_consumer.hpp explains the terms.
+// log. LogConsumer (log_consumer.hpp) runs the reader, and calls the hooks that are implemented here. The "position
+// record" is the row of the followed database's table waybill_log_position that says who reads the log and how far.
 
 #include "source/log_consumer.hpp"
 #include "source/undelivered_batches.hpp"
@@ -43,7 +44,8 @@ class DurableLogConsumer final : public LogConsumer {
     return positions_.reported().position;
   }
 
-  // The store's entry is written before the server is told. A slot that is ahead of the entry then proves a gap.
+  // The store's entry is written before the server is told. A replication slot that is ahead of the entry then
+  // proves a gap.
   void write_position(const std::string& position) override {
     if (positions_.position_in_metadata() != position) {
       sink().retry([&] { write_source_place(sink().undecorated_store(), metadata_name_, {position}); });
@@ -58,9 +60,11 @@ class DurableLogConsumer final : public LogConsumer {
     // The store may hold undelivered events of an earlier run, so the first position is treated as if it followed rows.
     const bool has_rows = positions_.safe().rows != positions_.saved().rows || positions_.saved().position.empty();
     save();
+    // The size is only a flag here. With 0, the position counts as delivered as soon as the previous one does.
     if (has_unsaved_progress) run_best_effort([&] { undelivered_.add(positions_.saved(), has_rows ? 1 : 0); });
   }
 
+  /// Tells the position record up to which saved position all events are delivered.
   void report_delivered_if_due() {
     const Duration now = steady_time();
     if (!positions_.is_report_due(now)) return;
@@ -68,8 +72,7 @@ class DurableLogConsumer final : public LogConsumer {
     LogProgress delivered = before;
     run_best_effort([&] {
       (void)undelivered_.refresh();
-      // An event's status does not show whether the subscriptions have got it, so with subscriptions nothing is
-      // reported.
+      // An event's status does not show whether subscriptions have got it, so with any of them nothing is reported.
       if (notes::kSubscriptions.read(sink().undecorated_store()).empty()) delivered = undelivered_.delivered();
     });
     positions_.note_reported(delivered, now);
@@ -79,8 +82,8 @@ class DurableLogConsumer final : public LogConsumer {
 
   const std::string metadata_name_{log_place_name(sink().source())};
   DurablePositions positions_;
-  UndeliveredBatches undelivered_{sink().undecorated_store(),
-                                  SIZE_MAX};  ///< It has an entry for each position that was saved.
+  /// It has an entry for each position that was saved.
+  UndeliveredBatches undelivered_{sink().undecorated_store(), SIZE_MAX};
 };
 
 }  // namespace

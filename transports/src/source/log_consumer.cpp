@@ -1,5 +1,15 @@
 // Reads new events from a database's log (binlog or WAL) on behalf of a source. It connects and reconnects the log's
 // reader, passes the rows to the store, and saves the position from which the next run continues.
+//
+// This is the part that two modes share, and they implement its hooks, such as positions() and save_if_due():
+// - PositionKeeper::caller (durable_log_consumer.cpp): the store survives a crash, and keeps the position.
+// - PositionKeeper::log (straight_log_consumer.cpp): the store is only a buffer, and the followed database keeps the
+//   position, which advances only past delivered events.
+//
+// A lock on the server lets one relay read the log, while others stand by. With a store in memory, the reader may
+// deliver only while it holds a lease, which it renews by asking the server whether it still has the lock. `reader_` is
+// the connection that streams the log, and `idle_reader_` holds the lock in its place while nothing is read. Any error
+// in call_log_translating_errors() discards both, and the next call connects again.
 
 #include "source/log_consumer.hpp"
 
@@ -89,6 +99,8 @@ std::vector<LogEvent> LogConsumer::receive_rows(Duration wait) {
   return accept_batch(std::move(batch));
 }
 
+/// Notes what the batch reports and where it ends, and returns its rows for the caller to store. A batch without rows
+/// is acknowledged here, so that the position still advances.
 std::vector<LogEvent> LogConsumer::accept_batch(LogBatch batch) {
   // If this fails, the reader is gone and the batch is read again.
   if (!batch.deleted.empty())
@@ -222,7 +234,8 @@ void LogConsumer::renew_lease() {
   lease_.note_confirmed(asked, steady_time());
 }
 
-// With undelivered events in memory, the lock is kept on an idle connection. Otherwise another relay may take over.
+// Closes a reader that was not read from for kMaxReaderIdleTime. With undelivered events in memory, the lock is kept on
+// an idle connection. Otherwise another relay may take over.
 void LogConsumer::close_stream_if_idle() {
   if (!reader_ || steady_time() - last_read_at_ < kMaxReaderIdleTime) return;
   if (needs_lease()) call_log_translating_errors([&] { idle_reader_ = reader_->reopen(); });
@@ -245,6 +258,8 @@ std::vector<std::optional<RowState>> LogConsumer::look_up(std::span<const std::s
   return states;
 }
 
+// Compares the delayed events with their rows, or postpones those that are due soon if the rows can't be trusted or
+// reached. ErrorCode::busy means that another relay reads the log.
 void LogConsumer::sync_delayed_events() {
   // A relay that stands by leaves the events of a shared store to the one that reads.
   run_best_effort([&] {

@@ -72,7 +72,7 @@ class LogConsumer : public brokers::IConsumer {
   // must not save the position, because the caller has yet to record the batch's losses.
 
   [[nodiscard]] virtual LogPositions& positions() noexcept = 0;
-  /// Returns whether the store has events that only the log's reader may deliver.
+  /// Returns whether the store has events that only the log's reader may deliver, so that the lease must be renewed.
   [[nodiscard]] virtual bool needs_lease() const { return false; }
   /// It is called when another relay reads the log, or has done so meanwhile. That may be in the midst of any work.
   virtual void on_replaced_as_reader() {}

@@ -1,5 +1,12 @@
 // Decides when a source saves its position in a database's log, and which position is safe to save. A position is safe
 // if a crash can't lose any event before it.
+//
+// A batch passes four stages, each with a position: the reader has returned it, the store has taken it, it is safe, and
+// it is saved. So `saved <= safe <= stored <= returned`. Only the reader understands a position's text, so positions
+// are compared by the counts of rows and of forced saves before them. A "milestone" is a batch that forces a save.
+//
+// For a durable store (DurablePositions), stored is safe. For a store that is only a buffer (StraightPositions), an
+// event must be delivered, and with delete_after its row must be deleted too.
 
 #include "source/log_positions.hpp"
 
@@ -46,7 +53,8 @@ void DurablePositions::on_metadata_read(const std::string& position) {
   position_in_metadata_ = position;
 }
 
-// A report is needed only after the loss of the store, so it is made more seldom than a save.
+// A "report" tells the followed database how far the events are delivered, so that another store could continue from
+// there. It is needed only after the loss of the store, so it is made less often than a save.
 bool DurablePositions::is_report_due(Duration now) const {
   if (saved().position.empty()) return false;
   if (!reported_) return true;

@@ -48,6 +48,7 @@ SourceKind log_source_kind(std::shared_ptr<const IChangeLog> log) {
 /// Implements --adopt and --seek: starts a reader with that request, and saves the position at which it arrives.
 void set_position(const IChangeLog& log, const SourceContext& context, bool adopts, const std::string& place) {
   const std::unique_ptr<IEventRepository> store = context.store.connect();
+  // Only a store that survives a crash has consuming(), and only such a store keeps the position itself.
   const bool is_durable = store->consuming() != nullptr;
   const std::string& source = log.settings().name;
   LogFeed feed = new_reader_identity(*store, store_origin(*store));
@@ -56,6 +57,7 @@ void set_position(const IChangeLog& log, const SourceContext& context, bool adop
   const std::unique_ptr<ILogReader> reader = log.connect(is_durable ? PositionKeeper::caller : PositionKeeper::log);
   reader->introduce(feed);
   reader->start(read_source_place(*store, log_place_name(source)).checkpoint);
+  // This read is only for the position at which the reader has started, and for its warnings and losses.
   const LogBatch first = reader->read(Duration{0}, 0);
   for (const std::string& warning : first.warnings) context.log(LogLevel::warning, warning);
   for (const std::string& reason : first.losses) {
@@ -79,8 +81,9 @@ Source log_source(std::shared_ptr<const IChangeLog> log, BrokerSourceOptions opt
     const std::unique_ptr<IEventRepository> store = context.store.connect();
     if (store->consuming() == nullptr && keeps_rows_a_while)
       throw ConfigError("delete_after: a store in memory forgets what it has delivered; write 0s, or use sqlite:FILE");
-    // A store in memory gets its origin from the URL. With a new origin at each start, a receiver would take the
-    // repetitions after a crash for new events.
+    // A store in memory gets its origin, the name by which receivers know it, from the URL. With a new origin at each
+    // start, a receiver would take the repetitions after a crash for new events. kRefilled notes that the store is
+    // filled anew at each start.
     if (store->consuming() == nullptr) {
       notes::kOrigin.add(*store, origin);
       notes::kRefilled.add(*store, "yes");

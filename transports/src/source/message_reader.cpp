@@ -1,5 +1,9 @@
 // Parses a message from a broker into events, and validates them against the store's limits. If a part of the message
 // gives no event, the result says why.
+//
+// A message is tried as a CloudEvent in binary mode, with its attributes in headers, and then its body is read like an
+// imported file, which may hold several events. If the URL asks for an event from every message (takes_any(), as with
+// `accept=any`), the body is searched only for CloudEvents, and any other message becomes one event by MessageMapping.
 
 #include "source/message_reader.hpp"
 
@@ -25,6 +29,8 @@ void check_item(Item& item, const Limits& limits) {
   }
 }
 
+/// Adds the item's event to the content, or else its refusal if that is the first. `path_dependent_fields` names the
+/// fields that come from the way the message has travelled, and so may differ when the same event arrives again.
 void add_item_to_content(Item item, const brokers::Message& message, const Limits& limits, MessageContent& content,
                          PathDependentFields path_dependent_fields = PathDependentFields::none) {
   if (item.is_cloudevent) {

@@ -1,6 +1,12 @@
 // Writes the messages that a source has received from a broker into the store as events. A message that gives no valid
 // event is stored as a dead event, so that it neither stops the source nor gets lost. With an inbox, new events go to a
 // callback instead, and the store only records their numbers.
+//
+// A batch is stored in three steps. read() parses each message into events, and adds an entry to `refusals_` that says
+// why the message is refused, or is empty; so the size of `refusals_` is the number of messages so far. write_events()
+// appends the events, and adds the store's own refusals. store_refused_as_dead() then stores the refused messages, and
+// advances `stored_messages_`, the number of messages that may be acknowledged. row_sink.cpp has the part for the rows
+// of a database's log.
 
 #include "source/message_sink.hpp"
 
@@ -62,8 +68,10 @@ void MessageSink::store_batch() {
   store_refused_as_dead(refusals_.size());
 }
 
+/// Stores the events of a message that is kept as dead under `number`. Returns why it is still refused, or "".
 std::string MessageSink::reread_dead_message(const brokers::Message& message, const std::string& number) {
   begin({});
+  // The fallback number reuses the hash at the end of the dead event's number, so it is the same at each try.
   read(message, "read" + number.substr(std::min(number.find('~'), number.size())));
   if (kind_.receive_rows != nullptr) row_origins_.assign(events().size(), {RowEventNumberAssigner::kUnknownTableEpoch});
   write_events({});
@@ -106,6 +114,8 @@ void MessageSink::write_events(std::function<void(std::size_t)> on_progress) {
   write_splitting_on_refusal({events(), write, std::move(on_progress)}, 0, events().size());
 }
 
+/// Appends a range of the batch's events, and counts the results. A conflict with a stored event, or an invalid event
+/// that is alone in the range, becomes its message's refusal.
 void MessageSink::append(std::size_t first, std::size_t count) {
   std::vector<AppendResult> results;
   try {
@@ -126,7 +136,8 @@ void MessageSink::append(std::size_t first, std::size_t count) {
 }
 
 /// Returns whether a conflicting event equals the stored one except for its PathDependentFields, as when it first came
-/// by another topic. It is then a repetition.
+/// by another topic. It is then a repetition. To find out, the event is appended again with the stored values in those
+/// fields, so that the store does the comparison.
 bool MessageSink::differs_only_by_path(std::size_t at) {
   const std::optional<Event> stored =
       path_dependent_fields_[at] != PathDependentFields::none ? store_->find(events()[at].event_no) : std::nullopt;
@@ -151,6 +162,7 @@ void MessageSink::pass_unseen_to_inbox_callback() {
     const NewEvent& event = events()[at];
     std::string number = inbox_key(event);
     retry([&] {
+      // A row's key may recur in another table, or after TRUNCATE. Its `home` tells such rows apart.
       if (!row_origins_.empty() && !row_numbers().is_first_table_epoch(row_origins_[at].home))
         number = fitted(number + row_origins_[at].home);
     });
@@ -173,13 +185,15 @@ std::vector<NewEvent> MessageSink::dead_events_for(const brokers::Message& messa
   const std::string identity =
       message.position.empty() ? fallback_event_number(at) : message.topic + ' ' + message.position;
   std::vector<NewEvent> parts = dead_events_holding_message(message, source(), identity, limits_);
-  // A row that the store itself has refused is kept only after the later ones, so it can't hold them back.
+  // An unreadable row of a log joins its own aggregate, so that the later events wait behind it. That is not done for a
+  // row that the store itself has refused (the batch then has events), because it is stored after the later ones.
   if (kind_.receive_rows != nullptr && events().empty()) assign_aggregate_of_row(parts.front(), message);
   return parts;
 }
 
-/// Stores the refused messages from kept() to `end` as dead events. The events of those messages must be stored
-/// already.
+/// Stores the refused messages from `stored_messages_` up to `end` as dead events. The events of those messages must be
+/// stored already. A large message takes several dead events, so `message_of` has the message's index for each, and
+/// `end` after them. `stored_messages_` thus never passes a message of which a part is missing.
 void MessageSink::store_refused_as_dead(std::size_t end) {
   std::vector<NewEvent> dead;
   std::vector<std::string> reasons;
@@ -224,6 +238,8 @@ void MessageSink::write_splitting_on_refusal(const RangeWriter& writer, std::siz
   }
 }
 
+/// Repeats the call after each error that waiting can cure, until `wait_for_store_` gives up. Without `waits_for_room`,
+/// a full store throws at once, so that the caller can try a smaller part.
 void MessageSink::retry(const std::function<void()>& call, bool waits_for_room) const {
   for (;;) {
     try {

@@ -102,8 +102,8 @@ class MessageSink {
   const LogSink log_;
   std::unique_ptr<IEventRepository> store_;
   IEventRepository& undecorated_store_;
-  IConsumingStore* const
-      durable_store_;  ///< It comes from undecorated_store_, and is null unless that store is durable.
+  /// It comes from undecorated_store_, and is null unless that store is durable.
+  IConsumingStore* const durable_store_;
   const Limits limits_;
   SourceStatus counts_;
   std::function<void(std::int64_t)> on_inserted_;
@@ -117,8 +117,8 @@ class MessageSink {
   std::vector<std::string> refusals_;  ///< For each message, why it gives no event, or an empty text.
   detail::CheckedBatch batch_;
   std::vector<std::size_t> message_index_of_event_;  ///< For each event, the index of its message.
-  std::vector<PathDependentFields>
-      path_dependent_fields_;           ///< For each event, the part that may differ from an earlier copy.
+  /// For each event, the part that may differ from an earlier copy.
+  std::vector<PathDependentFields> path_dependent_fields_;
   std::vector<RowOrigin> row_origins_;  ///< For each event, where its row was read. It is empty if no row has a home.
   std::size_t stored_messages_{0};
 };

@@ -1,6 +1,10 @@
 // Gives each row from a database's log an event number that no other row has, by adding a suffix where two rows have
 // the same key. A row's "home", or table epoch, identifies its table and the period since that table was last
 // emptied, so two rows with the same key and different homes are different rows.
+//
+// A stored event records its home in its row header, after LogRow::kHome. Events of the store's first home need no such
+// header. The metadata entry kFirstTableEpochEntry holds `HOME ID`: that first home, and the highest event id at the
+// time. Events up to that id have an unknown home, and are compared by their content only.
 
 #include "source/row_event_number_assigner.hpp"
 
@@ -19,6 +23,7 @@ namespace {
 
 constexpr Note<std::string> kFirstTableEpochEntry{"waybill.first_home"};
 
+/// Returns the mutex that this process's sources on the same store share. It is chosen by a hash of the store's origin.
 std::mutex& mutex_of_store(IEventRepository& store) {
   static auto& mutexes = *new std::array<std::mutex, 61>;
   return mutexes.at(static_cast<std::size_t>(detail::fnv1a(notes::kOrigin.read(store)) % mutexes.size()));
@@ -95,8 +100,11 @@ std::string RowEventNumberAssigner::table_epoch_of(const Event& stored) const {
   return std::string(detail::cut_word(rest));
 }
 
-// The numbers are looked up first, because an event that got another one only after a conflict would be stored behind
-// the later ones of its aggregate.
+// Gives the events from `first` on their numbers, and returns for each whether its number was still free. An event
+// keeps its number if that is free or belongs to the same row, and otherwise tries the two fallback_numbers().
+//
+// The numbers are looked up before the append, because an event that got another one only after a conflict would be
+// stored behind the later ones of its aggregate.
 std::vector<bool> RowEventNumberAssigner::assign(detail::CheckedBatch& batch, std::size_t first,
                                                  std::span<const RowOrigin> origins) {
   const auto events = batch.events().subspan(first, origins.size());

@@ -1,5 +1,11 @@
 // The part of MessageSink that stores the rows from a database's log as events. Rows are stored in the order of the
 // log. That includes a row that can't be sent, so that it holds back the later events of its aggregate.
+//
+// take() splits a batch into runs of rows of the same RowKind, and stores each run as a batch of its own:
+// - `event`: the rows are appended as events.
+// - `deleted_when_due`: the events are stored, and cancelled at once.
+// - `oversized`: one at a time, the row's own event is stored as dead. If that fails, it is treated as unreadable.
+// - `unreadable`: the row is wrapped in a dead event, like a broker's message that gives no event.
 
 #include <algorithm>
 
@@ -50,9 +56,11 @@ void MessageSink::take(std::span<LogEvent> rows) {
   }
 }
 
+/// Begins a batch for these rows, and says how to turn one of them into a message, should it have to be kept as dead.
 void MessageSink::begin_rows(std::span<LogEvent> rows) {
   begin([this, rows](std::size_t at) {
     LogEvent row = rows[at];
+    // The event of a valid row has been moved into the batch.
     if (!events().empty()) row.event = events()[at];
     return message_of_row(std::move(row));
   });
@@ -74,6 +82,7 @@ void MessageSink::store_deleted_rows_as_cancelled(std::span<LogEvent> rows, std:
   for (std::size_t at = 0; at < rows.size(); ++at) {
     begin_rows(rows.subspan(at, 1));
     add_row(prepared[at]);
+    // The event must not be due, or a relay could send it before it is cancelled.
     batch_.relabel(0, [](NewEvent& event) { event.next_retry_time = SystemClock{}.now() + kNeverDueDelay; });
     store_batch();
     if (!refusals_.front().empty()) continue;
@@ -126,7 +135,8 @@ void MessageSink::store_blocking_placeholders(std::span<const NewEvent> dead) {
   }
 }
 
-// An existing table may have no room for a suffix or a header.
+// Returns whether rows with equal keys can get distinct numbers (RowEventNumberAssigner). That does not work in a table
+// that Waybill has not created, which may have no room for a suffix or a header.
 bool MessageSink::may_change_event_numbers() const {
   return !row_origins_.empty() && !undecorated_store_.store_traits().has_existing_table;
 }

@@ -35,6 +35,7 @@ void SourceHealth::note_call_started(const char* what) {
 void SourceHealth::received(std::span<const brokers::Message> messages) {
   std::size_t bytes = 0;
   for (const brokers::Message& message : messages) bytes += message.body.size();
+  // A batch that has reached the limit on bytes counts as full, however few messages it has.
   note_batch(bytes >= brokers::kMostReceived ? max_batch_messages_ : messages.size());
 }
 
@@ -43,9 +44,10 @@ void SourceHealth::note_batch(std::size_t size) {
   had_to_wait_for_batch_ = Clock::now() - call_started_at_ >= kNearbyBrokerRoundTrip;
 }
 
-// A broker that does not tell the lag still sends `in_flight` messages ahead while it has that many. They may arrive
-// in several batches, so the last few are added up. With an `in_flight` so small that single messages fill it, only
-// having to wait for one shows that there are no more.
+// Returns whether no backlog is building up. With a known lag, no more may wait than the last batch had. A broker that
+// does not tell the lag still sends `in_flight` messages ahead while it has that many. They may arrive in several
+// batches, so the last few are added up. With an `in_flight` so small that single messages fill it, only having to wait
+// for one shows that there are no more.
 bool SourceHealth::is_keeping_up(std::optional<std::uint64_t> lag) const {
   if (lag) return *lag <= recent_batch_sizes_[0];
   const std::size_t recent = std::accumulate(recent_batch_sizes_.begin(), recent_batch_sizes_.end(), std::size_t{0});
@@ -53,6 +55,9 @@ bool SourceHealth::is_keeping_up(std::optional<std::uint64_t> lag) const {
          (recent <= recent_batch_sizes_.size() && had_to_wait_for_batch_);
 }
 
+/// Updates the status after a batch or an error, and returns whether `trouble` has changed. It moves `caught_up_at_`,
+/// from which status() tells how long the source has been behind. A log has a `measured` lag, and a broker at most a
+/// count. A `trouble` for which stands_by() holds is no fault: another relay reads the log.
 bool SourceHealth::report(const std::string& trouble, std::optional<std::uint64_t> lag,
                           const std::optional<LogLag>& measured) {
   const std::lock_guard lock(mutex_);

@@ -1,5 +1,7 @@
 // Follows a database's log (binlog or WAL) into a store that is only a buffer, usually in memory. The log itself is
-// then the only durable copy of an event that is not delivered yet. log_consumer.hpp explains the terms.
+// then the only durable copy of an event that is not delivered yet. LogConsumer (log_consumer.hpp) runs the reader, and
+// calls the hooks that are implemented here. The "position record" is the row of the followed database's table
+// waybill_log_position that says who reads the log and how far.
 
 #include <algorithm>
 #include <thread>
@@ -35,6 +37,7 @@ class StraightLogConsumer final : public LogConsumer {
   }
 
   void acknowledge() override {
+    // The sink counts a row that gave no event as dead, so a change of that count shows one in this batch.
     const std::uint64_t refused_before = std::exchange(refused_row_count_, sink().counts().dead);
     is_storing_ = false;
     if (is_discarding()) return;
@@ -46,6 +49,7 @@ class StraightLogConsumer final : public LogConsumer {
     positions_.note_delivered(undelivered_.delivered());
   }
 
+  /// With a full buffer, the source counts as ready only once deliveries are stuck, so that a drain can end.
   [[nodiscard]] bool ready() const override {
     return has_buffer_room_ ? LogConsumer::ready() : undelivered_.is_stuck();
   }
@@ -76,6 +80,9 @@ class StraightLogConsumer final : public LogConsumer {
     if (buffered_events_ && !positions_.returned().position.empty()) buffer_state_ = BufferState::outdated;
   }
 
+  /// Advances `buffer_state_`, and returns whether more may be read now. The buffer is discarded when another relay has
+  /// taken over. It is also discarded when the lease has expired without a connection and the store has events of other
+  /// sources, because allows_delivery() would hold those up too.
   bool maintain_buffer() override {
     if (!buffered_events_) return true;
     if (buffer_state_ == BufferState::filled && !is_storing_ && undelivered_.is_empty())

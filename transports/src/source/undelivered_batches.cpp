@@ -1,5 +1,9 @@
 // Tracks which batches from a database's log still have undelivered events in the store, and so up to which position in
 // the log everything is delivered. It also purges the finished events from a store in memory.
+//
+// The relay does not report its deliveries to the source. But event ids rise, so each batch remembers the store's
+// highest id after it was appended (`last_id`). It is delivered once the oldest "blocking" event has a higher id. In a
+// store in memory, every event that has not been purged is blocking, and in any other store every unfinished one.
 
 #include "source/undelivered_batches.hpp"
 
@@ -18,6 +22,8 @@ constexpr std::size_t kMaxBatchesWithoutByteLimit = 1000;
 
 }  // namespace
 
+/// Notes a batch whose events have just been appended. One of 0 bytes has no events, and only moves the position of the
+/// batch before it, or the delivered position if none is waiting.
 void UndeliveredBatches::add(LogProgress progress, std::size_t bytes) {
   if (bytes == 0) {
     (batches_.empty() ? delivered_ : batches_.back().progress) = std::move(progress);
@@ -28,6 +34,7 @@ void UndeliveredBatches::add(LogProgress progress, std::size_t bytes) {
   last_progress_at_ = steady_time();
   // Ids rise, and an event that is gone already was finished.
   const std::int64_t last_id = oldest_or_newest_event(true).value_or(Event{}).id;
+  // Without a limit on bytes, nothing else bounds the list, so the new batch absorbs the last one.
   if (max_buffer_bytes_ == SIZE_MAX && batches_.size() >= kMaxBatchesWithoutByteLimit) {
     bytes += batches_.back().bytes;
     batches_.pop_back();
@@ -58,6 +65,8 @@ void UndeliveredBatches::purge() {
   oldest_blocking_event_ = oldest_or_newest_event(false);
 }
 
+/// Purges finished events, moves `delivered_` past the batches that have no blocking event left, and returns how many
+/// more bytes the buffer can take.
 std::size_t UndeliveredBatches::refresh() {
   oldest_blocking_event_ = oldest_or_newest_event(false);
   const bool is_blocked = oldest_blocking_event_ && !is_final(oldest_blocking_event_->publish_status);
@@ -108,6 +117,7 @@ void UndeliveredBatches::recount_buffered_bytes() {
   std::deque<Batch> all = std::exchange(batches_, {});
   buffered_bytes_ = 0;
   for (Batch& one : all) {
+    // A batch that has no events left is merged into the one before it.
     if (one.bytes == 0) add(std::move(one.progress), 0);
     if (one.bytes != 0) buffered_bytes_ += batches_.emplace_back(std::move(one)).bytes;
   }

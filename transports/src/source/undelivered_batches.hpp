@@ -51,7 +51,7 @@ class UndeliveredBatches {
   };
 
   [[nodiscard]] std::optional<Event> oldest_or_newest_event(bool newest) const;
-  /// Selects the events that hold the position.
+  /// Selects the events that keep the position from advancing: the unfinished ones, or all in a store that is purged.
   [[nodiscard]] EventFilter filter_of_blocking_events() const;
   void purge();
   void recount_buffered_bytes();
@@ -62,8 +62,8 @@ class UndeliveredBatches {
   std::deque<Batch> batches_;
   LogProgress delivered_;
   std::optional<Event> oldest_blocking_event_;
-  std::pair<std::int64_t, Duration>
-      oldest_id_and_since_;  ///< The id of oldest_blocking_event_, and since when it has been the oldest.
+  /// The id of oldest_blocking_event_, and since when it has been the oldest.
+  std::pair<std::int64_t, Duration> oldest_id_and_since_;
   std::size_t buffered_bytes_{0};
   Duration purged_at_{steady_time()};
   Duration last_progress_at_{steady_time()};  ///< An event was last added or purged at this time.

@@ -1,5 +1,10 @@
 // Wraps a message that gave no valid event in one or more dead events, and restores the message from them. An operator
 // can thus have the message read again later.
+//
+// The payload is a JSON object with the message's source, kStoredMessageFields, `headers`, the body's size in `bytes`,
+// and the body as `body`, `body_percent_encoded` or `body_base64`. If that object exceeds the store's limit on
+// payloads, its text is cut into parts like {"part":2,"parts":3,"text_base64":"..."}. The first event has the number
+// `unreadable~HASH`, and the later ones `unreadable~HASH/2` and so on.
 
 #include "source/unreadable.hpp"
 
@@ -83,6 +88,7 @@ std::string reassembled_message_json(const Event& first, IEventQueries& store) {
 
 std::vector<NewEvent> dead_events_holding_message(const brokers::Message& message, std::string_view source,
                                                   std::string_view identity, const Limits& limits) {
+  // fitted() ends a text of over 64 characters with `~` and a hash of the whole. The padding makes it always do so.
   const std::string digested = fitted(std::string(64, ' ').append(source).append(" ").append(identity));
   const std::string number = "unreadable" + digested.substr(digested.rfind('~'));
   std::vector<NewEvent> events;

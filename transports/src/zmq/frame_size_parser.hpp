@@ -1,6 +1,9 @@
 #pragma once
 // Parses the sizes of the frames in the bytes that a ZeroMQ peer sends (https://rfc.zeromq.org/spec/37), without
 // keeping the frames, so that the proxy of gate.hpp can limit the memory that a peer takes up.
+//
+// The stream begins with a greeting of 64 bytes. Each frame then has one byte of flags, its size in 1 or 8 bytes
+// (big-endian), and its body.
 
 #include <algorithm>
 #include <cstddef>
@@ -45,6 +48,8 @@ class FrameSizeParser {
   void parse_header_byte(std::uint8_t byte) {
     if (parse_state_ == ParseState::greeting) {
       const std::uint64_t at = step_byte_counter_++;
+      // The greeting's signature is 0xFF, 8 bytes of padding and a byte whose lowest bit is set. The major
+      // version follows it.
       if ((at == 0 && byte != 0xFF) || (at == 9 && byte % 2 == 0) || (at == 10 && byte < 2))
         parse_state_ = ParseState::legacy_protocol;
       if (step_byte_counter_ == kGreetingBytes) parse_state_ = ParseState::flags;
@@ -64,8 +69,9 @@ class FrameSizeParser {
   ParseState parse_state_{ParseState::greeting};
   unsigned flags_{0};
   std::uint64_t frame_size_{0};
-  std::uint64_t step_byte_counter_{
-      0};  ///< Bytes that are left of the size or the body; in the other steps, those read so far.
+  /// In the states `size` and `body`, the bytes that are left of it. In `greeting` and `legacy_protocol`, the bytes
+  /// read so far.
+  std::uint64_t step_byte_counter_{0};
 };
 
 }  // namespace waybill::transports

@@ -1,4 +1,13 @@
-// A proxy between a ZeroMQ socket and its peers that applies backpressure. gate.hpp explains why it is needed.
+// A proxy (the "gate") between a ZeroMQ socket and its peers that applies backpressure. libzmq's own limit on input can
+// abort the process, and does not bound a message that never ends (see gate.hpp).
+//
+// The gate's thread copies bytes between the two connections of each "link": one to a peer, and one to the ZeroMQ
+// socket over a private Unix socket. An inbound gate accepts untrusted peers, and connects to the ZeroMQ socket for
+// each. In an outbound gate (`is_outbound_`), the ZeroMQ socket connects to the gate, which then dials the one peer.
+//
+// The thread adds an estimate for each frame from a peer to `queued_memory_`, and receive(), on the socket owner's
+// thread, subtracts it again. At `max_queued_memory_` the gate stops reading from peers until half of that is left. An
+// inbound gate counts the frames' bytes too, whereas an outbound one counts only their number.
 
 #include "zmq/gate.hpp"
 
@@ -75,7 +84,8 @@ Gate::~Gate() {
 
 bool Gate::receive(zmq::socket_t& socket, Frames& frames) {
   const bool has_message = transports::receive(socket, frames);
-  // An empty socket also settles what is never received: handshakes, heartbeats and encryption.
+  // When the socket is empty, the estimate is reset. That clears what was counted but is never received: handshakes,
+  // heartbeats and the overhead of encryption.
   const std::int64_t left = has_message ? (queued_memory_ -= account_received_message(frames)) : (queued_memory_ = 0);
   if (is_input_paused_ && left <= max_queued_memory_ / 2) {
     const std::lock_guard lock(mutex_);
@@ -151,9 +161,11 @@ void Gate::accept_connection() {
   link.socket = {&link, std::move(called)};
   if (is_outbound_) std::swap(link.peer, link.socket);
   const int inner = link.socket.connection.get();
-  // What this buffer holds is not yet in the socket, so it may be taken for settled.
+  // Bytes in this send buffer have been counted but have not reached libzmq, so receive() may reset the estimate while
+  // they still wait. A small buffer bounds that error.
   if (!is_outbound_)
     ::setsockopt(inner, SOL_SOCKET, SO_SNDBUF, &kUntrustedPeerReadBytes, sizeof kUntrustedPeerReadBytes);
+  // libzmq sees this name as its peer's address, by which account_received_message() finds the link of a message.
   link.name = is_outbound_ ? std::to_string(inner) : local_socket_name(inner);
   ++links_awaiting_zmq_accept_;
   watch(link);
@@ -209,6 +221,7 @@ void Gate::forward_bytes(LinkEnd& from, LinkEnd& to) {
   if (got <= 0) return mark_link_closed(link);
   const std::string_view bytes{buffer_.data(), static_cast<std::size_t>(got)};
   if (is_peer) count(link, bytes);
+  // The first bytes from libzmq show that it has accepted the connection.
   if (!is_peer && !std::exchange(link.is_accepted_by_zmq, true)) --links_awaiting_zmq_accept_;
   if (!link.is_closed) send_to(to, bytes);
 }
@@ -221,6 +234,8 @@ void Gate::send_to(LinkEnd& end, std::string_view bytes) {
     end.unsent = bytes.substr(static_cast<std::size_t>(std::max<ssize_t>(sent, 0)));
 }
 
+/// Adds the frames that end in these bytes from a peer to the estimate. It cuts off an inbound peer that has sent more
+/// than kMaxUnreceivedBytesPerPeer, apart from heartbeats, since one of its messages was last received.
 void Gate::count(ProxiedLink& link, std::string_view bytes) {
   std::int64_t load = 0;
   std::int64_t kept = 0;
@@ -235,7 +250,7 @@ void Gate::count(ProxiedLink& link, std::string_view bytes) {
 }
 
 /// Encryption hides what a frame is. So frames of a heartbeat's size pass for one, as long as they are not too
-/// frequent.
+/// frequent: each uses up kShortestInterval of a budget that may run kLongestBurst ahead of the clock.
 bool Gate::is_heartbeat(ProxiedLink& link, std::uint64_t size, bool is_command) const {
   constexpr std::uint64_t kSmallest = 40;
   constexpr std::uint64_t kLargest = 56;
@@ -249,6 +264,8 @@ bool Gate::is_heartbeat(ProxiedLink& link, std::uint64_t size, bool is_command) 
   return true;
 }
 
+/// Updates what epoll watches on both ends. An end is read only while the other one has nothing unsent, which
+/// passes backpressure on.
 void Gate::watch(ProxiedLink& link) {
   for (LinkEnd* end : {&link.peer, &link.socket}) {
     const bool is_peer = end == &link.peer;
@@ -259,7 +276,8 @@ void Gate::watch(ProxiedLink& link) {
   }
 }
 
-/// A descriptor of which nothing is awaited leaves the set, where its hang-up would be reported again and again.
+/// Changes the events that epoll watches from `epoll_events` to `events`. A descriptor with none leaves the set, where
+/// its hang-up would be reported again and again.
 void Gate::watch(int descriptor, void* tag, std::uint32_t& epoll_events, std::uint32_t events) {
   if (events == epoll_events) return;
   epoll_event event{.events = events, .data = {.ptr = tag}};

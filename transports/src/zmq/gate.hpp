@@ -1,8 +1,8 @@
 #pragma once
-// A proxy (the "gate") that applies backpressure in front of a ZeroMQ socket. It estimates the memory of the messages
-// that wait in the socket (their "load"). At a limit it "shuts", which means that it stops reading from the peers,
-// until the socket's owner has received half of that load. It is unrelated to the relay's flow control
-// (waybill/gate.hpp).
+// A proxy (the "gate") that applies backpressure in front of a ZeroMQ socket. It estimates the memory of the
+// messages that wait in the socket (their "load"). At a limit it "shuts", which means that it stops reading from
+// the peers, until the socket's owner has received half of that load. It is unrelated to the relay's flow
+// control in waybill/gate.hpp.
 //
 // libzmq's own limit, ZMQ_RCVHWM, can't be used. If a connection ends while that limit holds its input back, the next
 // heartbeat (PING) in the input aborts the process (libzmq's issue 4364). Nor does that limit count the frames of a
@@ -38,9 +38,11 @@ struct Entrance {
 /// context, so that what is sent last still leaves.
 class Gate {
  public:
-  /// Binds the socket. Throws std::system_error and zmq::error_t.
+  /// Makes an inbound gate: it binds the socket to a private endpoint, and forwards the peers of the entrance to that.
+  /// Throws std::system_error and zmq::error_t.
   Gate(zmq::socket_t& socket, Entrance entrance);
-  /// Connects the socket to the endpoint, and again whenever the connection ends. Throws as the other.
+  /// Makes an outbound gate: it connects the socket to the endpoint through the proxy, and again whenever the
+  /// connection ends. Throws like the other constructor.
   Gate(zmq::socket_t& socket, std::string endpoint, std::size_t most_waiting_frames);
   /// Waits a second at most for peers to take what was sent.
   ~Gate();
@@ -49,7 +51,8 @@ class Gate {
   Gate(Gate&&) = delete;
   Gate& operator=(Gate&&) = delete;
 
-  /// As the free function, which must not be used on the socket: this makes room for more.
+  /// Receives a message like receive() of zmq_api.hpp, and takes it off the load. Use only this one on the socket, or
+  /// the gate would never open again.
   [[nodiscard]] bool receive(zmq::socket_t& socket, Frames& frames);
   /// Wait for this beside the socket. It is readable while the gate is shut, and then receive() must be called.
   [[nodiscard]] zmq::pollitem_t item() const { return socket_thread_wakeup_.item(); }
@@ -73,8 +76,8 @@ class Gate {
     LinkEnd socket;
     std::string name{};
     FrameSizeParser frame_parser{};
-    std::atomic<std::int64_t> unreceived_bytes{
-        0};  ///< The load that has come since a message of this peer was received.
+    /// The load that has come from this peer since one of its messages was last received.
+    std::atomic<std::int64_t> unreceived_bytes{0};
     SteadyClock::time_point heartbeat_budget_used_until{};
     bool is_accepted_by_zmq{false};  ///< libzmq has accepted the connection.
     bool is_paused{false};           ///< The peer has sent something, and waits for the gate to open.

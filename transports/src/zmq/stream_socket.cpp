@@ -134,7 +134,8 @@ OwnedDescriptor connect_to(const std::string& endpoint, std::span<const pollfd> 
   for (SocketAddress& address : addresses_of(endpoint)) {
     OwnedDescriptor socket = socket_for(address);
     if (!socket) continue;
-    // For an address that is nothing but its family, Linux chooses a name.
+    // Binding to an address that has only its family makes Linux choose a unique abstract name (autobind). The other
+    // end can then tell this connection from others by peer_socket_name().
     if (endpoint.starts_with("ipc://@") && ::bind(socket.get(), address.get(), sizeof(sa_family_t)) != 0) continue;
     // Keep-alive rests while sent bytes are unacknowledged, so a cut link needs this limit in milliseconds too.
     if (!address.is_unix_socket()) set_socket_option(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, 11'000);
@@ -162,7 +163,8 @@ std::string peer_socket_name(int connection) {
   return ::getpeername(connection, address.get(), &address.size) == 0 ? address.bytes() : std::string{};
 }
 
-// The lowest free number is always taken first, so the highest ones are the last to go.
+// Returns whether at least kSpare of the highest descriptor numbers are free, which poll() reports as POLLNVAL. The
+// lowest free number is always taken first, so the highest ones are the last to go.
 bool has_spare_descriptors() {
   constexpr int kSpare = 32;
   std::array<pollfd, 2 * std::size_t{kSpare}> highest{};
