@@ -25,7 +25,7 @@ struct WideEncoding {
   const char* name;
 };
 
-// The mark of UTF-32LE begins with that of UTF-16LE.
+// UTF-32LE must come before UTF-16LE, because its byte-order mark begins with that of UTF-16LE.
 constexpr std::array<WideEncoding, 4> kWideEncodings{{{{"\xFF\xFE\0\0", 4}, "UTF-32LE"},
                                                       {{"\0\0\xFE\xFF", 4}, "UTF-32BE"},
                                                       {"\xFF\xFE", "UTF-16LE"},
@@ -60,6 +60,7 @@ std::string wide_to_utf8(std::string bytes, const std::string& encoding) {
   return text;
 }
 
+/// Replaces each CR LF by LF. In a text without any LF, a lone CR is taken as the line end instead.
 std::string normalize_line_endings(std::string_view text) {
   const std::string_view line_end = text.find('\n') == std::string_view::npos ? "\r" : "\r\n";
   std::string lines;

@@ -1,8 +1,14 @@
-// The half of write_once::Connection that hands events to the relay. A write-once relay "chooses" new events by only
-// reading them, where a "usual" claim updates their rows (connection.hpp). Each call of claim() goes one of two ways:
-// - Without a partition lease, or while the relay must claim, exchange_via_store() passes the call on to the store.
+// The half of write_once::Connection that hands events to the relay. A "usual" claim marks rows as in progress. A
+// write-once relay instead "chooses" new events (pending ones without a due time) by only reading them, and keeps other
+// relays away with a lease on their partitions. A chosen event is "in flight" until it is settled.
+//
+// Each call of claim() goes one of two ways:
+// - Without a partition lease, or while must_claim_rows() holds, exchange_via_store() passes the call on to the store.
 // - Otherwise claim_in_held_partitions() alternates between choosing new events, which writes nothing, and a real claim
 //   that is restricted to "timed" events, which are retries and delayed events.
+//
+// `inner_` is the wrapped store connection. `shared_` and its `active_work_` belong to all workers of the relay. lock()
+// guards them, and is released before any call that writes event rows.
 
 #include <algorithm>
 
@@ -17,6 +23,7 @@ using Scope = ClaimRestriction::Scope;
 constexpr Duration kRetryChoiceInterval = std::chrono::milliseconds{50};
 constexpr std::size_t kMaxRememberedAggregates = 2000;
 
+/// Tells the worker to claim again within `wait`, even if the store reports no new commit.
 void rescan_within(ClaimResult& result, Duration wait) {
   result.rescan_in = std::min(result.rescan_in.value_or(wait), wait);
   result.at_rest = false;
@@ -27,10 +34,13 @@ void rescan_within(ClaimResult& result, Duration wait) {
 ClaimResult Connection::claim(const ClaimRequest& request) {
   std::optional<ExchangeResult> usual = exchange_via_store({}, request);
   ClaimResult result = usual ? std::move(usual->claimed) : claim_in_held_partitions(request);
+  // A probe is a claim of one event with which to test a destination that is down. Once it has that event, the relay no
+  // longer needs the route's partitions.
   if (request.probe && !result.events.empty()) release_down_route_partitions();
   return result;
 }
 
+// Settles and then claims. The store can do both in one call only if none of the settled events was chosen.
 ExchangeResult Connection::exchange(std::span<const Settlement> settlements, const ClaimRequest& request) {
   const bool has_chosen = has_write_once_event(settlements);
   if (!has_chosen)
@@ -60,6 +70,7 @@ InFlightEvent* Connection::find_in_flight(const Token& token) const {
   return found != active_work_.in_flight_events.end() && found->second.token == token ? &found->second : nullptr;
 }
 
+// Returns whether any settlement is for a chosen event, or was already handled by a call of settle() that then threw.
 bool Connection::has_write_once_event(std::span<const Settlement> settlements) const {
   const auto locked = lock();
   return std::any_of(settlements.begin(), settlements.end(), [&](const Settlement& one) {
@@ -77,12 +88,18 @@ bool Connection::is_store_claim_safe(const ClaimRequest& request) const {
          });
 }
 
+// Returns whether this worker must use usual claims: either the whole relay must (it has a conflicting relay or slow
+// deliveries), or the worker has recently found too many blocked events at the front of the queue.
 bool Connection::must_claim_rows(Timestamp time) const {
   return shared_->must_claim_rows() || is_recent(head_of_line_blocked_at_, time, kClaimFallbackPeriod);
 }
 
-/// Passes the settlements and the claim on to the store. If new events are to be taken without a claim instead, it only
-/// maintains the lease and returns nullopt.
+/// Maintains the partition lease, and then passes the settlements and the claim on to the store in two cases:
+/// - The relay has no lease. The claim then takes events only if the metadata entry ("note") that lists all leases
+///   still has the text `unleased_note`, which shows that no other relay has taken a lease meanwhile.
+/// - The relay has a lease but must claim rows. The claim is then limited to the partitions that it still holds.
+///
+/// Otherwise it returns nullopt, and leaves the settlements and the request to the caller.
 std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Settlement> settlements,
                                                              ClaimRequest request) {
   auto locked = lock();
@@ -90,6 +107,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
   ClaimRestriction restriction{.note = shared_->lease.note_name()};
   const std::size_t route = shared_->route_of(request);
   std::optional<std::string> unleased_note = shared_->maintain_lease(*inner_, request, time);
+  // A usual claim would take the events in flight again, so claim the rows of this worker's own ones first.
   if (!unleased_note && must_claim_rows(time) && !is_store_claim_safe(request)) {
     locked.unlock();
     claim_in_flight_rows(Duration{0});
@@ -106,6 +124,7 @@ std::optional<ExchangeResult> Connection::exchange_via_store(std::span<const Set
     restriction = shared_->fenced(Scope::all, std::move(needed));
   }
   request.restriction = &restriction;
+  // While the claim runs it may take any new event of these routes, so other workers must not choose those.
   active_work_.running_store_claims.push_back(&request.routes);
   const auto end_claim = [&] {
     locked.lock();
@@ -143,15 +162,18 @@ void Connection::remember_claimed(const ClaimRequest& request, const ClaimResult
 }
 
 // Returns events from the partitions that the relay holds. Timed and new events take turns and never share a batch,
-// because the events of a batch must have one replay position.
+// because the events of a batch must have the same claim time, by which a replay orders them. If the kind whose turn it
+// is has no events, the other kind is tried in the same call.
 ClaimResult Connection::claim_in_held_partitions(ClaimRequest request) {
   auto locked = lock();
   const std::size_t route = shared_->route_of(request);
-  // The workers of all routes share one list, which would otherwise be made anew for each.
+  // The workers of all routes share one list of new events. It covers the partitions of all routes, or each worker
+  // would have to read it anew.
   const Partitions listed{request.partitions.bits & shared_->partitions_held_by_any_route().bits};
   request.partitions.bits &= shared_->lease.held(route).bits;
   const Timestamp time = now();
   const std::optional<Timestamp> due = shared_->queue.first_due();
+  // Timed events get the turn if the last batch was not theirs, and if one is due or they were not tried for a second.
   const bool is_timed_turn = !std::exchange(took_retry_or_delayed_last_, false) && due &&
                              (*due <= time || !is_recent(retry_or_delayed_claim_at_, time, std::chrono::seconds{1}));
   locked.unlock();
@@ -186,7 +208,8 @@ ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   const ClaimRestriction restriction{.scope = Scope::timed};
   request.restriction = &restriction;
   auto locked = lock();
-  // Taking turns with full batches of new events, this gives retries and delayed events about their usual share.
+  // These batches alternate with full batches of new events, so they get twice `retry_percent` of the limit. That gives
+  // retries and delayed events about the share that they have in usual claims.
   if (shared_->has_backlog)
     request.limit = std::clamp<std::size_t>(request.limit * request.retry_percent / 50, 1, request.limit);
   locked.unlock();
@@ -200,8 +223,9 @@ ClaimResult Connection::claim_retries_and_delayed(ClaimRequest request) {
   return result;
 }
 
-// Takes new events from the queue and registers them as in flight. The returned events look claimed, but their rows are
-// unchanged.
+// Takes new events from the queue and registers them as in flight. The claim is applied only to the copies in memory,
+// so the returned events look claimed and have tokens, but their rows are unchanged. `listed` are the partitions that
+// the queue's list must cover. `has_read_store` is set if that list was read anew.
 ClaimResult Connection::choose(const ClaimRequest& request, Partitions listed, bool& has_read_store) {
   ClaimResult result;
   auto locked = lock();
@@ -246,6 +270,8 @@ void Connection::claim_rows_of_chosen_events(const ClaimRequest& request, ClaimR
   std::vector<std::int64_t> ids;
   ids.reserve(result.events.size());
   for (const Event& event : result.events) ids.push_back(event.id);
+  // Ends the flights of the events whose rows were not claimed, which leaves "gaps" in their aggregates. Returns
+  // releases for the claimed events that come after a gap.
   const auto drop_unclaimed = [&] {
     const auto locked = lock();
     std::map<std::uint64_t, std::int64_t> gaps;
@@ -288,7 +314,8 @@ void Connection::claim_rows_of_chosen_events(const ClaimRequest& request, ClaimR
   for (const Settlement& release : releases) unreturned_settle_results_.erase(release.token.id);
 }
 
-/// Claims the rows of events in flight, and marks the flights of those that it gets.
+/// Makes a real claim for the rows of these events in flight, and sets `claimed` in the flights of those that it gets.
+/// The claim takes nothing unless the relay still holds the partitions of all of them. `ids` must ascend.
 ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const std::string& owner) {
   auto locked = lock();
   std::vector needed(shared_->lease.routes(), Partitions{0});
@@ -318,6 +345,8 @@ ClaimResult Connection::claim_rows_by_id(std::vector<std::int64_t> ids, const st
     const auto found = active_work_.in_flight_events.find(event.id);
     if (found == active_work_.in_flight_events.end()) continue;
     InFlightEvent& flight = found->second;
+    // The row was replaced if it differs from the one that was chosen. A fingerprint is a hash of the event number and
+    // the row's version, which this claim has raised by one.
     flight.claimed = token_of(event);
     flight.is_row_replaced =
         flight.completion.fingerprint != fingerprint_of_number(event.event_no, event.version - 1LL);

@@ -36,7 +36,7 @@ class Connection final : public ForwardingRepository {
  private:
   /// The settlements of one call, grouped by what has to be done for them. The numbers are their indexes in the call.
   struct SettlementGroups {
-    /// Successes of unclaimed events, in the order of their replay positions.
+    /// Successes of events whose rows were never claimed, ordered by the time of their choice and then by id.
     std::vector<std::pair<Completion, std::size_t>> delivered{};
     /// Failures and postponements of unclaimed events. Their rows must be claimed before they can be settled.
     std::vector<std::size_t> unclaimed_failures{};
@@ -46,6 +46,7 @@ class Connection final : public ForwardingRepository {
     std::vector<std::int64_t> never_sent_ids{};
   };
 
+  /// Locks the state that the relay's connections share: `*shared_` and `active_work_`.
   [[nodiscard]] std::unique_lock<std::mutex> lock() const { return std::unique_lock(shared_->mutex); }
   void release_down_route_partitions();
   [[nodiscard]] InFlightEvent* find_in_flight(const Token& token) const;
@@ -76,24 +77,31 @@ class Connection final : public ForwardingRepository {
   /// hold the mutex.
   void record_settle_result(const Settlement& settlement, SettleStatus status);
 
-  /// An event that is in flight for this long gets its row claimed. The value is a little below kMaxWaitInWindow,
-  /// because the relay measures that with its stopwatch, and the store's clock may be slightly behind.
+  /// An event that has been in flight (handed out, but not settled) for this long gets its row claimed. After
+  /// kMaxWaitInWindow the relay releases the events whose delivery has not begun. This value is a little below that,
+  /// because the relay measures the wait with its stopwatch, and the store's clock may be slightly behind.
   static constexpr Duration kSlowDeliveryAge = kMaxWaitInWindow - std::chrono::milliseconds{200};
-  /// The default limit of unwritten events. At 32 bytes each, they keep a relay's memory within tens of megabytes.
+  /// The default limit of "unwritten" events, which are delivered and saved in a delivery record (delivery_record.hpp)
+  /// while their rows still say pending. At 32 bytes each, they keep a relay's memory within tens of megabytes.
   static constexpr std::size_t kDefaultMaxUnwrittenRows = 500'000;
 
   const WriteOnce write_once_;
   WriteOnce::Shared* const shared_{&write_once_.shared()};
   IWriteOnceTable& table_{*inner_->write_once_table()};
   ActiveWork& active_work_{shared_->active_work};
+  /// The default is 0 for a store in a file, where writing the rows costs little more than writing a record.
   const std::size_t max_unwritten_rows_{
       shared_->options.most_unwritten.value_or(inner_->store_traits().file.empty() ? kDefaultMaxUnwrittenRows : 0)};
   /// The results of settlements that settle() has not returned yet, by event id. If settle() throws halfway, the caller
   /// repeats the call, and the settlements that are listed here must not be applied a second time.
   std::unordered_map<std::int64_t, SettleStatus> unreturned_settle_results_;
+  /// When this worker last found too many blocked events at the front of the queue. It then uses usual claims for
+  /// kClaimFallbackPeriod.
   std::optional<Timestamp> head_of_line_blocked_at_;
   std::optional<Timestamp> retry_or_delayed_claim_at_;
   bool took_retry_or_delayed_last_{false};  ///< The last claim took timed events, so new ones have the next turn.
+  /// The values of Shared::takeover_count and ClaimRequest::full_scan that this connection has last acted on. A change
+  /// of the first makes it claim the rows of its next batch, and a change of the second makes it list new events anew.
   std::uint64_t seen_takeover_count_{0};
   std::uint64_t seen_full_scan_count_{0};
 };

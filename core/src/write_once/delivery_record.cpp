@@ -1,5 +1,13 @@
-// Saves, reads and applies delivery records. A delivery record is a metadata entry that lists events which a write-once
-// relay has delivered, but whose rows still say pending. delivery_record.hpp describes the format.
+// Saves, reads and applies delivery records. A delivery record is a metadata entry ("note") that lists the events of
+// one batch which a write-once relay has delivered, but whose rows still say pending. For example, a record of the ids
+// 100, 101 and 105 is stored as:
+//
+//   name:  delivered SENT.100 3     the time at which the batch was read, the first id, and the number of events
+//   text:  1 DELIVERED 2s:F F 4:F   the format's version, the time of delivery, and a word for each event
+//
+// Times are in microseconds. Each F is an event's fingerprint, a hash of its event number and its row's version, which
+// shows whether the row is still the one that was delivered. Before a colon stands the distance from the previous id
+// (at first from 0), unless it is 1. Fingerprints and distances are in base 36.
 
 #include "write_once/delivery_record.hpp"
 
@@ -45,6 +53,7 @@ std::string record_text(const DeliveryRecord& record) {
   return text;
 }
 
+/// Returns an empty record if the text is malformed, has another format version, or does not agree with the name.
 DeliveryRecord parse_record(const DeliveryRecordName& name, std::string_view text) {
   if (cut_word(text) != kRecordFormatVersion) return {};
   const auto delivered = parse_number<std::int64_t>(cut_word(text));
@@ -99,8 +108,8 @@ std::vector<DeliveryRecordName> record_names(IEventRepository& store) {
   return names;
 }
 
-// Only the first row of each record is checked, so that counting needs no record's text. Relays finish the rows in that
-// order.
+// Returns the names of the records whose rows are still pending. Only the first row of each record is checked: its id
+// is in the name, so no record's text has to be read, and relays finish a record's rows from the first one on.
 std::vector<DeliveryRecordName> pending_record_names(IEventRepository& store) {
   const std::vector<DeliveryRecordName> names = record_names(store);
   std::vector<DeliveryRecordName> pending;
@@ -130,6 +139,8 @@ DeliveryRecord read_or_discard_record(IEventRepository& store, const DeliveryRec
   return record;
 }
 
+/// Marks the rows as succeeded. A status of `fenced` means that somebody has changed the row since it was read. If that
+/// was a cancel, the event is added to the list of late cancels, since it has been delivered all the same.
 CompletionResult complete(IEventRepository& store, std::span<const Completion> events, bool purge) {
   std::vector<SettleStatus> statuses = store.write_once_table()->complete(events, purge);
   std::vector<Completion> fenced;
@@ -139,6 +150,8 @@ CompletionResult complete(IEventRepository& store, std::span<const Completion> e
   return {std::move(statuses), fenced.size()};
 }
 
+/// Marks the rows of the records as succeeded, and erases the records. If some rows of a record are locked, a shorter
+/// record of those is saved before the old one is erased, so that a crash in between forgets no delivery.
 RowWriteResult write_rows_of_records(IEventRepository& store, std::span<const DeliveryRecord* const> records,
                                      bool purge) {
   DeliveryRecord all;
@@ -184,8 +197,8 @@ std::optional<Timestamp> recorded_delivery(IEventRepository& store, const Event&
   return std::nullopt;
 }
 
-// The event is first in a delivery record and later in the list of late cancels. Reading them in that order can't miss
-// it.
+// An event that was cancelled after its delivery is first in a delivery record, and moves to the list of late cancels
+// when that record is applied. Reading the two in that order can't miss it.
 bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
   if (event.publish_status != Status::cancelled) return false;
   Event as_read = event;
@@ -196,6 +209,8 @@ bool is_cancelled_too_late(IEventRepository& store, const Event& event) try {
   return false;
 }
 
+/// Applies all records of the store, about kDeferredRowsPerTxn rows at a time. Returns the number of records that
+/// remain, because their rows are locked or because `go_on` has returned false.
 std::size_t write_recorded(IEventRepository& store, const std::function<bool()>& go_on) {
   const std::vector<write_once::DeliveryRecordName> names = write_once::record_names(store);
   std::size_t locked = 0;

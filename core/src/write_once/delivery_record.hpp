@@ -6,7 +6,8 @@
 //
 // The entry's name is `delivered SENT.FIRST_ID COUNT`, so the events can be counted without reading any value. Its
 // value is `1 DELIVERED EVENT…`, where 1 is the format's version. Times are in microseconds. Each EVENT is the event's
-// fingerprint, preceded by `DISTANCE:` unless its id is the previous id plus one. Both numbers are in base 36.
+// fingerprint (a hash of its event number and its row's version), preceded by `DISTANCE:` from the previous id unless
+// that distance is 1. Both numbers are in base 36.
 
 #include <span>
 #include <string>
@@ -19,7 +20,8 @@ namespace waybill::write_once {
 /// The delivered events of one claim. They have the same times and ascending ids. A stored record is never empty.
 using DeliveryRecord = std::vector<Completion>;
 
-/// The name of a record's metadata entry, and the facts that are encoded in that name.
+/// The name of a record's metadata entry, and the facts that are encoded in that name: `first` holds SENT (the time at
+/// which the events were read for delivery) and FIRST_ID, and `events` is COUNT.
 struct DeliveryRecordName {
   std::string text;
   Position first;

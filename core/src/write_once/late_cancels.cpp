@@ -1,5 +1,7 @@
 // Keeps the stored list of "late cancels": events that were cancelled while a write-once relay was already delivering
-// them, and so may have arrived anyway. Commands read the list to warn the user.
+// them, and so may have arrived anyway. Commands read the list to warn the user. It is one metadata entry with a word
+// `ID:FINGERPRINT` for each event, the latest last. The fingerprint is a hash of the event number, and tells the event
+// from a later one that reuses its id.
 
 #include "write_once/late_cancels.hpp"
 
@@ -38,8 +40,8 @@ std::string late_cancels_text(const std::vector<LateCancel>& events) {
   return text;
 }
 
-/// The last events that were cancelled when their delivery had begun, by whoever notices.
-/// Lost: `cancel` and `show` do not say that they may have arrived.
+/// The metadata entry with the list. Any process that notices a late cancel writes it. If it is lost, `cancel` and
+/// `show` no longer warn that these events may have arrived.
 constexpr Note<std::vector<LateCancel>> kLateCancelsNote{"late cancels", parse_late_cancels, late_cancels_text};
 
 /// Removes the events with these ids, and then adds `added`.
@@ -75,8 +77,9 @@ void note_late_cancels(IEventQueries& store, std::span<const Completion> events)
   for (const Completion& event : events)
     if (fingerprints.emplace(event.id, event.fingerprint).second) ids.push_back(event.id);
   std::vector<Event> cancelled = read_cancelled_events(store, ids);
-  // Leave out rows whose id now belongs to another event. For the same event, the XOR of the two fingerprints is the
-  // version that was read, which can't exceed the row's present version.
+  // Leave out rows whose id now belongs to another event. A Completion's fingerprint is the hash of the event number
+  // XOR the version that was read. For the same event, XOR with that hash therefore gives back the version, which can't
+  // exceed the row's present one. For another event it almost certainly gives a huge number.
   std::erase_if(cancelled, [&](const Event& row) {
     return std::cmp_greater(fingerprints[row.id] ^ fingerprint_of_number(row.event_no), row.version);
   });

@@ -24,8 +24,9 @@ void Connection::claim_in_flight_rows(Duration least_age) {
     if (claim_rows_by_id(ids, owner).events.size() < ids.size()) inspect_unclaimed_rows(ids);
 }
 
-/// Reads the rows that a claim has not returned, and records why: the row is claimed already, is gone, or was merely
-/// locked.
+/// Reads the rows that a claim has not returned, and records why in their flights. If the row already carries the
+/// flight's token, it sets `claimed`. If the row was deleted or is no longer this pending event, it sets `gone`.
+/// Otherwise the row was merely locked, and the flight stays unclaimed.
 void Connection::inspect_unclaimed_rows(std::span<const std::int64_t> ids) {
   const auto locked = lock();
   for (const std::int64_t id : ids) {
@@ -58,8 +59,10 @@ void Connection::report_cancelled_in_flight() {
       found->second.cancel_reported = true;
 }
 
-/// Gives up the partitions if the relay must claim. This can't be left to the next claim, because a worker whose window
-/// is full makes none for a long time.
+/// Gives up the partitions if the relay must go back to claiming every row (Shared::must_claim_rows()). That is
+/// possible only when no event in flight is unclaimed, so if the first try fails, it claims this worker's rows and
+/// tries again. This can't be left to the next claim, because a worker that is busy with slow deliveries makes none for
+/// a long time.
 void Connection::yield_partitions() {
   auto locked = lock();
   if (!shared_->has_lease() || shared_->yield_partitions(*inner_, now()) || !shared_->must_claim_rows()) return;

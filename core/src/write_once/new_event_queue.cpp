@@ -1,6 +1,11 @@
 // Chooses the new events that a write-once relay delivers without claiming their rows. It reads a "list" of new event
-// ids from the store, together with the "blockers": unfinished events that later ones of their aggregates must wait
-// for. Each "choice" then takes the next batch from that list.
+// ids from the store, together with the "blockers": unfinished events that are not new (failed, delayed or in
+// progress), which later events of their aggregates must wait for. Each "choice" then takes the next batch from that
+// list, and skips the events that must wait or belong to other workers.
+//
+// The rows don't show what the relay has begun, so ActiveWork supplies that: events "in flight" are chosen but not
+// settled, and "unwritten" ones are delivered although their rows still say pending. If a choice has to skip too many
+// events, it reports head-of-line blocking, and the worker falls back on the store's own ("usual") claim.
 
 #include "write_once/new_event_queue.hpp"
 
@@ -46,6 +51,7 @@ constexpr std::size_t kMaxPagesPerSearch = 20;
 /// events should get past the events that wait for it.
 bool is_expected_to_end_soon(Timestamp sent, Timestamp now) { return std::chrono::abs(now - sent) < kMaxWaitInWindow; }
 
+/// Returns whether no usual claim is running and no other worker has an event of the request's routes in flight.
 bool waits_only_for_own_deliveries(const ClaimRequest& request, const ActiveWork& active_work) {
   return active_work.running_store_claims.empty() &&
          std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(), [&](const auto& one) {
@@ -55,8 +61,8 @@ bool waits_only_for_own_deliveries(const ClaimRequest& request, const ActiveWork
          });
 }
 
-/// Removes the longest run of consecutive ids from `ids`, and tells the request not to list that range. This is safe
-/// because the run has no gap into which a late commit could fall.
+/// Removes the longest run of consecutive ids from `ids`, which must ascend, and tells the request not to list that
+/// range. This is safe because the run has no gap into which a late commit could fall.
 void skip_longest_id_range(std::vector<std::int64_t>& ids, NewEventsRequest& request) {
   auto best = ids.begin();
   auto best_end = best;
@@ -94,6 +100,9 @@ class NewEventQueue::QueuePass {
         barriers_.try_emplace(flight.keys.aggregate, id, is_expected_to_end_soon(flight.completion.sent, now));
   }
 
+  /// Adds events to `choice` until it is full, the skip limit is reached or the queue ends. An entry that was skipped
+  /// before is tested by its remembered keys, and its row is read only if it can be taken now. A page holds what the
+  /// batch still lacks, or more once many events have been skipped. `places` are the page's indexes in the queue.
   void run(IWriteOnceTable& table, ChosenEvents& choice) {
     std::deque<Entry>& entries = queue_.entries_;
     std::size_t next = 0;
@@ -164,12 +173,14 @@ class NewEventQueue::QueuePass {
       if (taken == most || budget_.spent()) break;
       Entry& entry = queue_.entries_[place];
       entry.gone = true;
+      // Both sequences ascend, so an entry without a matching event has lost its row.
       if (event == events.end() || event->id != entry.id) continue;
       Event& row = *event++;
       // Since the list was made, the id may have gone to an event of another relay's partition.
       if (is_final(row.publish_status) || !queue_.partitions_.has(row.aggregate_id)) continue;
       SkippedEvent keys = keys_of(row);
       if (!row.deleted && !is_new_event(row)) {
+        // The event was claimed or delayed since the list was made, so it is now a blocker.
         queue_.give_back(row.id, keys.keys);
       } else if (must_skip(entry, keys)) {
         std::shared_ptr<const SkippedEvent>& last = last_skipped_by_aggregate_[keys.keys.aggregate];
@@ -185,8 +196,13 @@ class NewEventQueue::QueuePass {
     events.resize(taken);
   }
 
-  /// Returns whether the event must be skipped. If so, it counts the event and, with ordering, holds back the rest of
-  /// its aggregate.
+  /// Returns whether the event must be skipped. If so, it adds the event's cost to the totals and, with ordering, holds
+  /// back the rest of its aggregate. An event is skipped if:
+  /// - it is not "ours": it is deleted, outside the request's routes or partitions, or over its endpoint's quota;
+  /// - a usual claim that is running might take it; or
+  /// - with ordering, an earlier event of its aggregate is in flight, was skipped in this pass, or is a blocker.
+  ///
+  /// The wait counts as short if it is only for a running claim or for a delivery that has begun recently.
   bool must_skip(Entry& entry, const SkippedEvent& event) {
     const std::int64_t id = entry.id;
     const EventKeys& keys = event.keys;
@@ -227,12 +243,20 @@ class NewEventQueue::QueuePass {
   ByteBudget budget_;
   // For each aggregate, its first event that is in flight or was skipped.
   std::unordered_map<std::uint64_t, AggregateBarrier> barriers_;
-  std::unordered_map<std::uint64_t, std::shared_ptr<const SkippedEvent>> last_skipped_by_aggregate_;  ///< By aggregate.
+  // The keys of each aggregate's last skipped event. The next entry shares that object if its keys are equal.
+  std::unordered_map<std::uint64_t, std::shared_ptr<const SkippedEvent>> last_skipped_by_aggregate_;
   std::int64_t last_skipped_id_{0};
   std::size_t total_skip_cost_{0};
   std::size_t short_wait_skip_cost_{0};
 };
 
+// Reads a new list if one is wanted and affordable, and makes one pass over it. The pass ends in one of three ways:
+// 1. The batch is full. If it is full by bytes and not by count, `more` tells the worker to go on.
+// 2. It has reached the skip limit, mostly on events whose wait should be short. The worker then waits. This counts as
+//    head-of-line blocking only if nothing was chosen and an event that could be taken lies further back.
+// 3. The list has no more to give. This is head-of-line blocking if the list was costly and has not paid for itself, or
+//    if even a fresh list is incomplete or has too many stuck events. If more events may exist, the worker chooses
+//    again: at once if a new list is affordable, and otherwise after a wait.
 ChosenEvents NewEventQueue::choose(IEventRepository& store, const ClaimRequest& request, Partitions listed,
                                    const ActiveWork& active_work, Timestamp now) {
   IWriteOnceTable& table = *store.write_once_table();
@@ -299,7 +323,10 @@ bool NewEventQueue::may_refresh_list(const ActiveWork& active_work, Timestamp no
          std::chrono::abs(now - listed_at_.value_or(Timestamp{})) >= kMaxListLifetime;
 }
 
-// The list grows with the number of blockers, so that the cost of reading them stays the same for each event.
+// Reads a list from the store. If it has more blockers than `asked` allows, it is read again with higher limits, as
+// long as it has at least one fresh id for every kBlockersPerListedId blockers. That keeps the cost of reading blockers
+// constant for each event. Such a list is "costly", and counts as "amortized" once enough events were chosen from it.
+// `known` is how many of the listed ids belong to events that are in flight or unwritten, and so are not fresh.
 NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& asked, std::size_t known, Timestamp now) {
   const bool may_grow = chosen_event_count_ >= amortized_at_chosen_count_ ||
                         std::chrono::abs(now - last_costly_list_at_) >= kPauseAfterCostlyList;
@@ -323,6 +350,8 @@ NewEvents NewEventQueue::read_list(IWriteOnceTable& table, NewEventsRequest& ask
   return found;
 }
 
+// Replaces the queue's entries and blockers by a new list. Events in flight and unwritten ones are still pending in the
+// store, so the limit is raised by their number and their ids are dropped from the result.
 void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, const ActiveWork& active_work,
                          Timestamp now) {
   NewEventsRequest asked{.partitions = partitions_,
@@ -341,6 +370,8 @@ void NewEventQueue::list(IWriteOnceTable& table, const ClaimRequest& request, co
                           active_work.unwritten.size() / kMaxRelistedIdsPerEvent});
   const NewEvents found = read_list(table, asked, relisted_id_count_ + in_flight.size(), now);
 
+  // Entries that stay in the list keep the remembered keys of their skipped events, unless those are due to be read
+  // again. The merge below relies on `found.ids`, `unwritten` and `before` all ascending.
   std::deque<Entry> before = std::exchange(entries_, {});
   const bool are_keys_old =
       now - skipped_keys_read_at_ >= kMaxListLifetime || skipped_keys_read_at_ - now > kClaimFallbackPeriod;

@@ -56,7 +56,9 @@ struct ActiveWork {
   InFlightEvents in_flight_events{};
   UnwrittenRows unwritten{};
   std::vector<const RouteFilter*>
-      running_store_claims{};  ///< The routes of running claims that may take any new event.
+      /// The routes of the usual claims (those that mark rows as in progress) that are running now. Each may take any
+      /// new event of its routes.
+      running_store_claims{};
   /// When a usual claim last took an event of each aggregate. This is only a hint, which tells a short wait from a long
   /// one.
   std::unordered_map<std::uint64_t, Timestamp> last_claim_by_aggregate{};
@@ -131,7 +133,7 @@ class NewEventQueue {
     std::int64_t id;
     /// Set if the event was skipped before. Events of one aggregate mostly share one object.
     std::shared_ptr<const SkippedEvent> skipped{};
-    bool gone{false};
+    bool gone{false};  ///< The current pass has taken or dropped the entry, and erases it at its end.
     /// The event was last skipped for a delivery that should end soon. What is known of it need not be refreshed,
     /// because its row is read when its turn comes.
     bool waits_for_brief_delivery{false};
@@ -161,8 +163,11 @@ class NewEventQueue {
   std::int64_t searched_up_to_id_{0};  ///< Up to this id, finds_event_behind_skipped() has found nothing.
   Timestamp searched_at_{};
   Partitions partitions_;
+  /// Rows have changed since the list was made, or it has run out of events that can be taken.
   bool is_stale_{false};
+  /// The list has reached its limit, so the store may have more new events.
   bool is_list_truncated_{false};
+  /// The store could not make a reliable list (NewEvents::incomplete), so nothing is chosen from it.
   bool is_list_incomplete_{false};
   /// Making the current list took reading very many blockers.
   bool is_list_costly_{false};
@@ -173,6 +178,7 @@ class NewEventQueue {
   /// The number of unwritten rows whose ids the last list had to read again.
   std::size_t relisted_id_count_{0};
   std::uint64_t chosen_event_count_{0};
+  /// The number of events chosen plus the number of deferred rows written, at the time of the last list.
   std::uint64_t progress_at_list_{0};
   /// The average size of the events that were last read, or a guess before the first read.
   std::size_t average_event_bytes_{std::size_t{64} << 10U};

@@ -1,9 +1,13 @@
 // The half of write_once::Connection that records outcomes. A write-once relay sends new events without claiming their
-// rows (connection.hpp), and may note successes in a "delivery record" before it updates the rows
-// (delivery_record.hpp). What happens to such an unclaimed event depends on its outcome:
+// rows (connection.hpp), and tracks each as a "flight" in memory until it is settled. It may note successes in a
+// "delivery record", one metadata entry for a whole batch, and update the rows later (delivery_record.hpp). What
+// happens to an unclaimed event depends on its outcome:
 // - A success is written to the row, or to a delivery record while the relay is behind or the row is locked.
 // - A plain release needs no write, because the row was never changed.
 // - For a failure or a postponement, the row is claimed first, and the store then settles it as usual.
+//
+// The result `fenced` means that the relay no longer had the right to settle the event, and nothing was changed.
+// `inner_` is the wrapped store connection, and lock() guards `shared_` and `active_work_`, which all workers share.
 
 #include <algorithm>
 
@@ -14,6 +18,8 @@
 namespace waybill::write_once {
 
 // Successes are written before failures, so that a crash in between repeats no event that has overtaken a failed one.
+// Each step leaves its results in `unreturned_settle_results_`. If a later step throws and the caller repeats the call,
+// those settlements are not applied again.
 std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlements) {
   SettlementGroups groups = group_settlements(settlements);
   if (!groups.never_sent_ids.empty()) forget_late_cancels(*inner_, groups.never_sent_ids);
@@ -32,6 +38,9 @@ std::vector<SettleStatus> Connection::settle(std::span<const Settlement> settlem
   return statuses;
 }
 
+// Sorts the settlements by the write that they need, and answers at once those that need none. The store gets those of
+// claimed rows, and commands that need no claim (their transition is not `fenced`). An expiry of an unclaimed event is
+// refused, because its row has no lease that could have run out.
 Connection::SettlementGroups Connection::group_settlements(std::span<const Settlement> settlements) {
   SettlementGroups groups;
   const auto locked = lock();
@@ -40,6 +49,7 @@ Connection::SettlementGroups Connection::group_settlements(std::span<const Settl
     const Settlement& one = settlements[at];
     if (unreturned_settle_results_.contains(one.token.id)) continue;
     const InFlightEvent* flight = find_in_flight(one.token);
+    // The event was listed as cancelled too late, but a plain release this early shows that it was never sent.
     if (flight != nullptr && flight->cancel_reported && one.command == Command::release && !one.next_retry_time &&
         is_recent(flight->completion.sent, now(), kCancelNoticedWithin))
       groups.never_sent_ids.push_back(one.token.id);
@@ -66,6 +76,7 @@ void Connection::record_settle_result(const Settlement& settlement, SettleStatus
   unreturned_settle_results_[settlement.token.id] = status;
   const InFlightEvent* flight = find_in_flight(settlement.token);
   if (flight == nullptr || status == SettleStatus::locked) return;
+  // Unless the event is now finished, the later events of its aggregate must go on waiting for it.
   if (settlement.command != Command::succeed || status == SettleStatus::fenced || flight->is_row_replaced)
     shared_->queue.give_back(settlement.token.id, flight->keys);
   active_work_.in_flight_events.erase(settlement.token.id);
@@ -82,6 +93,8 @@ bool Connection::may_defer_row_writes(std::size_t events, Timestamp time) const 
          !is_recent(shared_->head_of_line_blocked_at, time, kClaimFallbackPeriod);
 }
 
+// Records the successes of unclaimed events. If row writes are deferred, all events are treated as if their rows were
+// locked, and so go into delivery records. Otherwise it first catches up on one batch of older records.
 void Connection::write_delivered(std::span<const Settlement> settlements, const SettlementGroups& groups) {
   const Timestamp time = now();
   auto locked = lock();
@@ -149,6 +162,9 @@ void Connection::claim_rows_of_failed_events(std::span<const Settlement> settlem
   }
 }
 
+// Passes the group `via_store` on to the store, and returns a status for each of `settlements`; those of other groups
+// are placeholders. An event whose row was claimed during its flight is settled with that claim's token. If the claim
+// found the row changed, the outcome is not about this row, so the row is released instead.
 std::vector<SettleStatus> Connection::settle_via_store(std::span<const Settlement> settlements,
                                                        const SettlementGroups& groups) {
   std::vector<SettleStatus> statuses(settlements.size(), SettleStatus::fenced);
@@ -177,6 +193,8 @@ std::vector<SettleStatus> Connection::settle_via_store(std::span<const Settlemen
   return statuses;
 }
 
+// The relay calls this between its steps. Besides writing deferred rows, it attends to slow deliveries
+// (long_flights.cpp). Returns whether there were rows to write.
 bool Connection::write_deferred() {
   claim_in_flight_rows(kSlowDeliveryAge);
   report_cancelled_in_flight();
@@ -185,6 +203,8 @@ bool Connection::write_deferred() {
   return has_written;
 }
 
+// Writes the rows of the oldest delivery records, one transaction's worth. Returns false if no record was ready. The
+// records are reserved first, so that no other worker writes them while the mutex is unlocked.
 bool Connection::write_deferred_row_batch() {
   auto locked = lock();
   if (active_work_.unwritten.size() == 0) return false;
@@ -215,6 +235,7 @@ void Connection::log_rows_changed_by_others(std::size_t events) const {
                                            " before the delivery was written");
 }
 
+// An unclaimed event has no lease in its row, so extending it means renewing the relay's lease on the partitions.
 std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Duration lease) {
   std::vector<SettleStatus> statuses(tokens.size(), SettleStatus::applied);
   std::vector<Token> via_store;
@@ -239,8 +260,9 @@ std::vector<SettleStatus> Connection::extend(std::span<const Token> tokens, Dura
   return statuses;
 }
 
-// An event is first in flight, then in a delivery record, and finally finished in its row. Reading the three in that
-// order can't miss it.
+// Returns a page of delivered events for a replay. `in_progress` must name the earliest position (claim time and id)
+// that is not finished yet, and the rows don't show unclaimed events, so those are added here. An event is first in
+// flight, then in a delivery record, and finally finished in its row. Reading the three in that order can't miss it.
 PublishedPage Connection::published(const PublishedRequest& request) {
   std::optional<Position> open;
   const auto note_open = [&](const Position& position) { open = std::min(open.value_or(position), position); };

@@ -1,6 +1,8 @@
 // Takes, renews and gives up a write-once relay's lease on partitions. Such a relay delivers events without claiming
 // their rows, so only this lease keeps other relays from sending the same events. A "usual" claim is one that does mark
-// the rows.
+// the rows. The leases of all relays of a group are kept in one metadata entry ("note"), with a set of partitions for
+// each relay and route. A route's Gate is its flow control: it knows whether the destination is slow, paused or down,
+// and lets a single event through as a "probe" to test one that is down.
 
 #include "write_once/shared.hpp"
 
@@ -16,6 +18,7 @@ WriteOnce::Shared::Shared(WriteOnceOptions given)
             options.stopwatch),
       is_probe_waiting_(lease.routes()) {}
 
+// A worker serves one route, which is the first that its request takes events of.
 std::size_t WriteOnce::Shared::route_of(const ClaimRequest& request) const {
   std::size_t route = 0;
   while (route + 1 < std::min(lease.routes(), request.routes.size()) && !request.routes[route].take) ++route;
@@ -31,12 +34,14 @@ bool WriteOnce::Shared::is_lease_certainly_valid(Timestamp now) const {
 // Returns whether the last two claims with events both fell within a quarter of the lease. A full batch counts as two.
 bool WriteOnce::Shared::is_busy(Timestamp now) const { return is_recent(previous_claim_at_, now, options.lease / 4); }
 
+// Returns whether the rows show all of the relay's work, so that nothing depends on the lease any longer.
 bool WriteOnce::Shared::is_idle() const {
   return active_work.unwritten.size() == 0 &&
          std::none_of(active_work.in_flight_events.begin(), active_work.in_flight_events.end(),
                       [](const auto& one) { return one.second.is_unclaimed(); });
 }
 
+// Returns whether at least one route is slow, and every other one is slow, paused or down.
 bool WriteOnce::Shared::is_slow() const {
   const auto is_slow = [](const std::shared_ptr<Gate>& gate) { return gate->is_slow(); };
   const auto is_quick = [](const std::shared_ptr<Gate>& gate) {
@@ -52,6 +57,10 @@ bool WriteOnce::Shared::wants_partitions_of(std::size_t route, Timestamp now) co
   return options.gates.empty() || is_probe_waiting_[route] || options.gates[route]->may_deliver(now);
 }
 
+// Returns whether to renew a lease that is still certainly valid. That is so at once if the relay has begun or ceased
+// to want a route, or has yet to load delivery records. Otherwise it renews at short intervals, to notice relays that
+// come and go, unless it is "steady": not busy, and for each route either holding all partitions or unable to deliver
+// yet.
 bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
   bool is_steady = !is_busy(now);
   for (std::size_t route = 0; route < lease.routes(); ++route) {
@@ -63,6 +72,9 @@ bool WriteOnce::Shared::is_renewal_due(Timestamp now) const {
          (!is_steady && !is_recent(lease_renewed_at_, now, std::min(kLeaseCheckInterval, options.lease / 8)));
 }
 
+// Gives up the partitions if the relay must claim rows and is idle, and returns whether both hold. A conflicting relay
+// (one that takes the same events but ignores the lease) waits at its start for this one, so while the lease may still
+// run, the list of relays is checked every kLeaseCheckInterval.
 bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now) {
   const bool is_awaited = is_recent(leased_at_, now, options.lease);
   if ((has_conflicting_relay_ || is_awaited) && !is_recent(conflict_checked_at_, now, kLeaseCheckInterval))
@@ -72,6 +84,11 @@ bool WriteOnce::Shared::yield_partitions(IEventRepository& store, Timestamp now)
   return yields;
 }
 
+// Decides before each claim whether the relay works with a lease. Once its lease is no longer certainly valid, it does
+// without one if it is "alone" (no other relay has a lease, and no delivery is missing from the rows), and either has
+// few events or must claim rows anyway. It then returns the text of the leases' note, which the caller's usual claim
+// must find unchanged. Otherwise it returns nullopt, and the caller may use only the partitions of lease.held(), if
+// any.
 std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& store, const ClaimRequest& request,
                                                              Timestamp now) {
   is_probe_waiting_[route_of(request)] = request.probe;
@@ -101,6 +118,9 @@ std::optional<std::string> WriteOnce::Shared::maintain_lease(IEventRepository& s
   return std::move(holders->note);
 }
 
+// Asks for a share of each route that the relay can deliver to, and keeps the partitions that have unclaimed events in
+// flight. Newly gained partitions may have had another holder, so it then drops the list of new events and loads the
+// store's delivery records, whose events must not be sent again.
 void WriteOnce::Shared::renew(IEventRepository& store, Timestamp now) {
   std::vector<PartitionLease::Demand> demands(lease.routes());
   for (std::size_t route = 0; route < demands.size(); ++route) {
@@ -150,6 +170,7 @@ void WriteOnce::Shared::check_for_conflicting_relay(IEventRepository& store, Tim
   conflict_checked_at_ = now;
 }
 
+// If the relay holds partitions of a route that is down and has no use for them, a renewal hands them back.
 void WriteOnce::Shared::release_down_route_partitions(IEventRepository& store) try {
   for (std::size_t route = 0; route < options.gates.size(); ++route)
     if (lease.share(route).kept.bits != 0 && options.gates[route]->is_down() &&
@@ -199,6 +220,7 @@ ClaimRestriction WriteOnce::Shared::fenced(ClaimRestriction::Scope scope, std::v
   return {.scope = scope, .note = lease.note_name(), .allows = holds};
 }
 
+// Keeps the times of the last two claims that returned events, for is_busy(), and the latest replay position.
 void WriteOnce::Shared::record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now) {
   if (result.events.empty()) return;
   is_probe_waiting_[route_of(request)] = false;
@@ -210,6 +232,9 @@ void WriteOnce::Shared::record_claim(const ClaimRequest& request, const ClaimRes
   last_claim_at_ = now;
 }
 
+// Returns the claim time for the next batch. A replay orders events by claim time and id, so this is normally `now`,
+// but one microsecond after the last position if the clock was set back. The store's last position is read only when
+// none is known or the clock is behind it. A store that was never replayed has none, and gets `now`.
 Timestamp WriteOnce::Shared::next_replay_position_time(IWriteOnceTable& table, Timestamp now) {
   const std::optional<Timestamp> stored =
       !last_replay_position_time_ || now < *last_replay_position_time_ ? table.last_position() : std::nullopt;

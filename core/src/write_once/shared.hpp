@@ -46,12 +46,15 @@ class WriteOnce::Shared {
   /// nothing.
   [[nodiscard]] std::optional<std::string> maintain_lease(IEventRepository& store, const ClaimRequest& request,
                                                           Timestamp now);
+  /// Takes or renews the lease. It marks as lost the events in flight whose partitions the relay has not held
+  /// throughout, and loads the delivery records that other relays have left.
   void renew(IEventRepository& store, Timestamp now);
   /// Gives up the partitions if must_claim_rows() holds and no event is unwritten or in flight without a claim. Returns
   /// whether both conditions hold.
   bool yield_partitions(IEventRepository& store, Timestamp now);
   [[nodiscard]] bool has_lease() const noexcept { return leased_at_.has_value(); }
-  /// Gives up at once the partitions of routes that have gone down, or whose probe has found its event.
+  /// Gives up at once the partitions of routes whose destination is down. It keeps them while a probe, which is a
+  /// single delivery that tests the destination, is due or is still looking for its event.
   void release_down_route_partitions(IEventRepository& store);
   void resign(IEventRepository& store);
   /// Unless the lease is certain to hold, reads it and marks as lost the events in partitions that other relays have
@@ -62,7 +65,8 @@ class WriteOnce::Shared {
   [[nodiscard]] ClaimRestriction fenced(ClaimRestriction::Scope scope, std::vector<Partitions> partitions) const;
   /// Records that a claim has returned events, from which the relay tells whether it is busy enough to need a lease.
   void record_claim(const ClaimRequest& request, const ClaimResult& result, Timestamp now);
-  /// Returns the time of a new choice. Like that of a claim, it is a replay position and must not go back.
+  /// Returns the claim time for a batch that is chosen without a claim. A replay orders events by that time, so it must
+  /// not go back when the clock does.
   [[nodiscard]] Timestamp next_replay_position_time(IWriteOnceTable& table, Timestamp now);
   /// Returns the partitions that the relay holds of any route.
   [[nodiscard]] Partitions partitions_held_by_any_route() const;
@@ -95,14 +99,18 @@ class WriteOnce::Shared {
   void mark_lost_unless_in_partitions(const std::function<Partitions(std::size_t route)>& partitions_of);
 
   std::optional<Timestamp> lease_renewed_at_;  ///< The time is empty while the relay can't rely on its lease.
-  std::optional<Timestamp> leased_at_;         ///< Others wait for the relay until one lease after this.
-  std::vector<bool> is_probe_waiting_;         ///< For each route, whether a probe waits for an event.
+  /// When the lease was last taken or renewed; empty after resign(). Other relays may wait for this one until a lease's
+  /// length after this.
+  std::optional<Timestamp> leased_at_;
+  std::vector<bool> is_probe_waiting_;  ///< For each route, whether a probe waits for an event.
   std::function<bool(IEventRepository&)> finds_conflicting_relay_{options.has_rival};
   bool has_conflicting_relay_{false};
   std::optional<Timestamp> conflict_checked_at_;
+  /// Partitions were gained, and the store's delivery records have not been loaded since.
   bool must_load_records_{false};
   Timestamp records_loaded_at_{};
   bool claimed_last_without_lease_{false};  ///< Its last claim was a usual one, made while nobody held a lease.
+  /// The times of the last claim that returned events, and of the one before it. is_busy() goes by them.
   std::optional<Timestamp> last_claim_at_;
   std::optional<Timestamp> previous_claim_at_;
   std::optional<Timestamp> last_replay_position_time_;

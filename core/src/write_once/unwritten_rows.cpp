@@ -15,6 +15,7 @@ void UnwrittenRows::add(DeliveryRecord record, std::optional<Timestamp> found_lo
   entries_.push_back({std::move(record), false, found_locked_at});
 }
 
+// Adds the store's delivery records that are not in the list yet, except those sent less than `least_age` from now.
 void UnwrittenRows::load(IEventRepository& store, Timestamp now, Duration least_age) {
   std::set<std::string> known;
   for (const Entry& entry : entries_) known.insert(name_of(entry.record));
@@ -48,6 +49,8 @@ bool UnwrittenRows::has_locked_rows() const {
                      [](const Entry& one) { return one.found_locked_at.has_value(); });
 }
 
+// Reserves the earliest records, up to about kDeferredRowsPerTxn rows. It passes over those that another worker is
+// writing, and those whose rows were found locked a moment ago.
 std::vector<const DeliveryRecord*> UnwrittenRows::begin_write(Timestamp now) {
   std::vector<const DeliveryRecord*> records;
   std::size_t rows = 0;
@@ -61,6 +64,9 @@ std::vector<const DeliveryRecord*> UnwrittenRows::begin_write(Timestamp now) {
   return records;
 }
 
+// `records` is the result of begin_write(), and so is in the order of the list. If `locked` is null, the write has
+// failed and the records are only unreserved. Otherwise they are removed, and `locked`, the parts whose rows could not
+// be written, is added for a later try.
 void UnwrittenRows::end_write(std::span<const DeliveryRecord* const> records, std::vector<DeliveryRecord>* locked,
                               Timestamp now) {
   auto entry = entries_.begin();

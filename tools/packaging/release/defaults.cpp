@@ -1,5 +1,7 @@
-// The portable program's first library. The bundled libraries are Debian's, and look for their modules and data at
-// Debian's paths. This library leads them to the bundled files, and to the certificates of the system that it runs on.
+// A shared library that the portable build of waybill loads before all others, so that its getenv(), secure_getenv()
+// and curl_easy_init() take the place of the real ones, which they then call. The bundled libraries are Debian's, and
+// look for their modules and data at Debian's paths. This library leads them to the bundled files, and to the
+// certificates of the system that it runs on.
 //
 // Environment variables could do most of that, but programs that waybill starts would inherit them, and load modules
 // that were made for another C library. So getenv() answers with these defaults, and the environment stays as it is.
@@ -65,7 +67,8 @@ char* value_or_default(char* value, const char* name) {
   return value != nullptr ? value : const_cast<char*>(default_for_variable(name));
 }
 
-/// A list of folders is split at colons, so a folder that has one in its path is named by a descriptor.
+/// Returns a path of the folder that is safe in a colon-separated list such as GCONV_PATH. If its own path has a colon,
+/// the folder is opened, kept open, and named as /proc/self/fd/N.
 std::string path_without_colon(const char* folder) {
   if (std::strchr(folder, ':') == nullptr) return folder;
   const int opened = ::open(folder, O_PATH | O_CLOEXEC);
@@ -74,7 +77,8 @@ std::string path_without_colon(const char* folder) {
   return "/proc/self/fd/" + std::to_string(kept);
 }
 
-/// glibc bypasses this library's getenv(), but reads GCONV_PATH only once, so the variable is set for one conversion.
+/// Points iconv at the bundled conversion modules. glibc reads GCONV_PATH without calling this library's getenv(), but
+/// only once. So the variable is really set, a dummy iconv_open() makes glibc read it, and the old value is put back.
 void use_bundled_encodings() {
   constexpr const char* kVariable = "GCONV_PATH";
   const char* const given = std::getenv(kVariable);
@@ -89,7 +93,8 @@ void use_bundled_encodings() {
 
 [[gnu::constructor]] void initialize_bundled_defaults() {
   use_bundled_encodings();
-  // These sources are part of the C library. The others in nsswitch.conf are modules for the system's own C library.
+  // Look up names only in files and DNS, which are built into the bundled C library. Other sources in the system's
+  // nsswitch.conf would load modules that were made for the system's own C library.
   ::__nss_configure_lookup("hosts", "files dns");
   for (const char* database : {"passwd", "group", "services"}) ::__nss_configure_lookup(database, "files");
 }

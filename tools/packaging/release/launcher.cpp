@@ -2,7 +2,10 @@
 //
 // The kernel finds a program's dynamic loader only by an absolute path, which an archive can't know. Executing the
 // bundled loader would work, but /proc would then show the loader's name, file and arguments. Reloading, `--check` and
-// users' own scripts rely on those. So the launcher maps the loader into its own process and enters it.
+// users' own scripts rely on those. So the launcher does what execve() would: it maps the loader into its own process,
+// builds an initial stack for it, and jumps to its entry point. The loader then behaves as if it had been run as
+//
+//   ld.so --library-path FOLDER --argv0 NAME lib/waybill/waybill ARGUMENTS...
 
 #include <fcntl.h>
 #include <link.h>
@@ -55,8 +58,9 @@ Path bundled_file_path(const char* name) {
   return own;
 }
 
-/// The loader splits its list of folders at characters that a folder's name may have, and replaces $ORIGIN later.
-/// But it ignores $ORIGIN for a program with capabilities.
+/// Returns the value for --library-path. The loader splits that value at `:` and `;`, which a folder's name may
+/// contain, and expands $ORIGIN only afterwards, so $ORIGIN is the safe spelling. But the loader ignores $ORIGIN for a
+/// program with capabilities (AT_SECURE), which therefore gets the real path.
 const char* library_path(const Path& folder) {
   if (::getauxval(AT_SECURE) == 0) return "$ORIGIN";
   errno = EINVAL;
@@ -70,13 +74,16 @@ int protection_of(const Segment& segment) {
          ((segment.p_flags & PF_X) != 0 ? PROT_EXEC : 0);
 }
 
-/// systemd's MemoryDenyWriteExecute forbids mprotect() to make pages executable, so they are mapped with their rights.
+/// Maps one PT_LOAD segment into the zeroed, inaccessible range that is reserved at `base`. If the segment is longer in
+/// memory than in the file (.bss), the rest of its last file page is cleared, and the reserved pages supply the
+/// remaining zeros. Pages are mapped with their final rights, because systemd's MemoryDenyWriteExecute forbids
+/// mprotect() to make them executable.
 bool map_segment(char* base, const Segment& segment, int file) {
   const MachineWord page = ::getauxval(AT_PAGESZ);
   const MachineWord before = segment.p_vaddr % page;
   char* const begin = base + segment.p_vaddr - before;
   const MachineWord in_file = before + segment.p_filesz;
-  const bool has_zeros = segment.p_memsz > segment.p_filesz;  // Only data has. The pages from `base` on are zero.
+  const bool has_zeros = segment.p_memsz > segment.p_filesz;  // Only a data segment has them.
   if ((has_zeros && ::mprotect(begin, before + segment.p_memsz, protection_of(segment)) != 0) ||
       ::mmap(begin, in_file, protection_of(segment), MAP_PRIVATE | MAP_FIXED, file,
              static_cast<off_t>(segment.p_offset - before)) == MAP_FAILED)
@@ -144,6 +151,8 @@ int main(int argc, char** argv) {
   while (*end != AT_NULL) end += 2;
   end += 2;
 
+  // The new stack holds argc, `options`, the user's arguments without argv[0], a null, the environment, a null, and the
+  // auxiliary vector. `given` to `given_end` covers the middle part, from the user's arguments to the second null.
   constexpr unsigned kStackAlignmentBits = 128;
   const std::size_t words = 1 + options.size() + static_cast<std::size_t>(end - given);
   auto* const stack =
@@ -151,7 +160,8 @@ int main(int argc, char** argv) {
   stack[0] = options.size() + static_cast<MachineWord>(std::max(argc, 1) - 1);
   std::memcpy(stack + 1, options.data(), sizeof options);
   MachineWord* const copy_end = std::copy(vector, end, std::copy(given, given_end, stack + 1 + options.size()));
-  // By its own entry point in the vector the loader knows that it runs as a command, and reads its options.
+  // If AT_ENTRY is the loader's own entry point, the loader concludes that it was run as a command, and reads its
+  // options.
   for (MachineWord* pair = copy_end - (end - vector); pair != copy_end; pair += 2)
     if (pair[0] == AT_ENTRY) pair[1] = entry;
   jump_to_entry_point(entry, stack);

@@ -13,6 +13,7 @@
 namespace waybill::cli::api {
 namespace {
 
+/// Pauses, resumes or probes the route or subscription that the body names, or all of them, and audits the change.
 template <DestinationCommand::Kind kKind>
 HttpResponse command_destination(const Context& context, const Call& call) {
   constexpr auto kVerbs = std::to_array<std::string_view>({"pause", "resume", "try"});
@@ -38,6 +39,8 @@ HttpResponse list_relays(const Context& context, const Call& call) {
   return object_response(relays_json(context.stores.use(read_relay_list)));
 }
 
+/// Returns one route's history as parallel arrays with an element for each step. A backlog that was not counted, and
+/// the latency of a step without deliveries, are null.
 nlohmann::ordered_json series_of_route(const RouteState& route, std::vector<RouteSamples>& steps) {
   using nlohmann::ordered_json;
   const std::string pattern = route.pattern.to_string();
@@ -62,6 +65,7 @@ nlohmann::ordered_json history_json(IEventRepository& store, const HistoryScale&
   const Timestamp now = store.now();
   std::vector<RouteSamples> steps = read_history(store, now, scale, count);
   auto times = nlohmann::ordered_json::array();
+  // The start time of each step, oldest first. The last step is the one that contains `now`.
   for (auto ago = static_cast<std::int64_t>(count); ago-- > 0;)
     times.push_back(format_time(Timestamp{(now.time_since_epoch() / scale.step - ago) * scale.step}));
   auto routes = nlohmann::ordered_json::array();

@@ -37,7 +37,8 @@ Fields subscription_parameters(const Call& call, Names known) {
   return read_body(call.request.body.empty() ? "{}" : call.request.body, known);
 }
 
-/// Removes the secret from the body, and returns it.
+/// Removes the signing secret from the body, and returns it. The result is nullopt if the body has none, so that one is
+/// generated where needed, and an empty text for `"secret": false`, which turns signing off.
 SubscriptionManager::Secret extract_secret(nlohmann::json& body) {
   const nlohmann::json secret = body.value("secret", nlohmann::json{});
   body.erase("secret");
@@ -55,7 +56,7 @@ auto with_manager(const Context& context, const Work& work) {
   });
 }
 
-/// Turns the refusals of `kAnswer` into statuses.
+/// Wraps an endpoint that takes no query parameters, and turns its SubscriptionRefusal into HTTP 404 or 409.
 template <HttpResponse (*kAnswer)(const Context&, const Call&)>
 HttpResponse answer_or_refuse(const Context& context, const Call& call) {
   try {
@@ -68,8 +69,8 @@ HttpResponse answer_or_refuse(const Context& context, const Call& call) {
   }
 }
 
-/// Fields and the state of destinations are as they are now, so that a change shows at once; backlogs are as they were
-/// last counted. Before the first count, the time is 0.
+/// Returns the subscriptions with their definitions and destination states read from the store now, so that a change
+/// shows at once. Their backlogs come from the last background count, whose time is 0 before the first one.
 StoreCounts current_subscription_counts(const Context& context) {
   StoreCounts counts;
   if (const auto figures = context.figures.latest()) {
@@ -78,13 +79,15 @@ StoreCounts current_subscription_counts(const Context& context) {
   }
   return context.stores.use([&](IEventRepository& store) {
     StoreCounts renewed = counts;
-    // Unlike a view of the whole store, this one must not pass over subscriptions that it may not read.
+    // any() throws if the account may not read subscriptions. A view of the whole store would leave them out silently,
+    // but these endpoints must report the error.
     if (!Subscriptions{store}.any()) return StoreCounts{};
     renew_subscriptions(store, renewed);
     return renewed;
   });
 }
 
+/// Returns a subscription's JSON. It has counts only if the count at the time `counted` has included the subscription.
 nlohmann::ordered_json listed_subscription(const SubscriptionStats& one, Timestamp counted, const Caller& caller) {
   const bool is_counted = counted != Timestamp{} && counted >= one.created;
   return subscription_json(one.subscription, is_counted ? &one : nullptr, is_counted ? counted : SystemClock{}.now(),
@@ -134,7 +137,8 @@ HttpResponse answer_saved(const Context& context, const Call& call, std::string_
   return object_response(answer);
 }
 
-/// The request's own words are left out, because a URL and a template may hold a secret.
+/// Returns the fields that the request has set, for the audit log. The values come from the saved subscription in its
+/// redacted form and not from the request, because a URL and a template may hold a secret.
 nlohmann::ordered_json audited_fields(const nlohmann::json& body, const SubscriptionManager::Secret& secret,
                                       const Subscription& subscription) {
   auto audited = nlohmann::ordered_json::object();
@@ -226,7 +230,8 @@ HttpResponse replay_to_subscription(const Context& context, const Call& call) {
   return object_response({{"queued", operation.count}, {"dry_run", request.dry_run}});
 }
 
-/// A destination that hangs, or a long replay, holds up only requests of its own kind.
+/// A Load names the thread pool that runs a request, and the bytes that the request may need. Tests and replays have a
+/// pool each, so a destination that hangs, or a long replay, holds up only requests of its own kind.
 server::Load worker_load_of_test_delivery(const HttpRequest& /*request*/) { return {"samples", std::size_t{1} << 20U}; }
 server::Load worker_load_of_replay(const HttpRequest& /*request*/) { return {"replays", std::size_t{4} << 20U}; }
 

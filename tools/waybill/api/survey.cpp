@@ -53,6 +53,7 @@ class ValueTally {
   std::map<std::string, std::size_t, std::less<>> counts_;
 };
 
+/// Answers with the most frequent values of five fields among the newest events that match the search in the query.
 HttpResponse answer_suggestions(const Context& context, const Call& call) {
   check_names(call.request.query, {}, true);
   const Search search = read_search(call.request.query, context);
@@ -71,6 +72,7 @@ HttpResponse answer_suggestions(const Context& context, const Call& call) {
     return true;
   };
   context.stores.use([&](IEventRepository& store) {
+    // The page asks for the newest events first, without their payloads.
     return scan_search(store, search, {kEventsScannedForSuggestions, true, {}, false}, count), true;
   });
   return object_response({{"event_type", types.most_frequent_values()},
@@ -80,6 +82,7 @@ HttpResponse answer_suggestions(const Context& context, const Call& call) {
                           {"reason", reasons.most_frequent_values()}});
 }
 
+/// These requests read many events, so they run in a thread pool of their own and don't hold up others.
 server::Load worker_load_of_survey(const HttpRequest& /*request*/) { return {"surveys", std::size_t{4} << 20U}; }
 
 constexpr auto kSurveyEndpoints = std::to_array<Endpoint>({

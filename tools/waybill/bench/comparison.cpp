@@ -59,7 +59,8 @@ class TimedLoop {
   ResourceUsage usage_;
 };
 
-/// Keeps a memory store alive between the connection that prepares and the one that is timed.
+/// Returns a function that opens a connection to Waybill's store. A store in memory would lose its events between the
+/// connection that prepares it and the one that is timed, so there the function always returns the same connection.
 TimedLoop::OpenLoop waybill_loop_opener(const Context& context, const std::filesystem::path& file) {
   if (context.store.is_sqlite() || context.store.server() != nullptr)
     return [&context, file] { return std::make_unique<WaybillLoop>(context.store.open(file)); };
@@ -90,6 +91,8 @@ ComparedStoreFiles create_empty_stores(Context& context) {
   return files;
 }
 
+/// Gives both sides the same events in each turn, so that a disk whose speed drifts affects both. The side that goes
+/// first changes from turn to turn.
 void run_alternating_turns(Context& context, const Comparison& comparison, unsigned round, TimedLoop& ours,
                            std::optional<TimedLoop>& naive) {
   for (std::size_t turn = 0; turn < context.sizes.turns_per_round; ++turn) {

@@ -37,6 +37,7 @@ struct WorkloadSizes {
   int idle_seconds{4};
   int contention_seconds{3};
   std::size_t group{2000};  ///< The events of all producers together.
+  /// The backlog of the benchmarks that drain a store. Several use only a fraction of it.
   std::uint64_t drain{1'000'000};
 
   [[nodiscard]] static WorkloadSizes quick();
@@ -47,6 +48,7 @@ struct ResourceUsage {
   std::size_t events{0};
   double seconds{0};
   double cpu_seconds{0};
+  /// As in /proc/self/io: `wchar` counts the bytes passed to write calls, and `write_bytes` those that went to a disk.
   std::uint64_t wchar{0};
   std::uint64_t write_bytes{0};
 
@@ -59,8 +61,8 @@ struct RoundResult {
   std::optional<ResourceUsage> naive;
 };
 
-/// The stores of the two sides. Those that history_of() builds on first use have many finished rows, and optionally
-/// unfinished ones.
+/// The stores of the two sides. Those that stores_with_history() builds on first use have many finished rows, and
+/// optionally unfinished ones.
 struct ComparedStoreFiles {
   std::filesystem::path ours;
   std::filesystem::path naive;
@@ -77,6 +79,7 @@ struct Context {
   unsigned rounds{7};
   bool full_sync{true};
   EventGenerator samples{};
+  /// The results of the comparisons that have run, by name. The benchmark `bytes` reports from them.
   std::map<std::string, std::vector<RoundResult>> rounds_by_comparison{};
   std::optional<ComparedStoreFiles> history{};
 

@@ -105,7 +105,11 @@ struct ClientStream {
   std::string unparsed_bytes{};
   bool is_past_first_message{false};  ///< PostgreSQL's first message has no type.
 
-  /// Takes the whole messages from `unparsed_bytes`, and returns how many of them run a statement.
+  /// Removes the complete messages from `unparsed_bytes`, and returns how many of them run a statement.
+  /// - A PostgreSQL message is a type byte, then a big-endian length of 4 bytes that counts itself, then the body. The
+  ///   types Q (Query) and E (Execute) run a statement.
+  /// - A MySQL packet is a little-endian length of 3 bytes, a sequence number, and the body. A command has the sequence
+  ///   number 0, and its first byte is 0x03 for COM_QUERY or 0x17 for COM_STMT_EXECUTE.
   std::size_t consume_and_count_statements(bool is_postgres) {
     constexpr std::size_t kHead = 5;
     std::size_t statements = 0;
@@ -117,7 +121,6 @@ struct ClientStream {
                                    ? at + (byte(at) << 24U | byte(at + 1) << 16U | byte(at + 2) << 8U | byte(at + 3))
                                    : 4 + (byte(0) | byte(1) << 8U | byte(2) << 16U);
       if (size > rest.size()) break;
-      // These are Query and Execute, and COM_QUERY and COM_STMT_EXECUTE in a first packet.
       if (is_postgres ? rest[0] == 'Q' || rest[0] == 'E' : byte(3) == 0 && (byte(4) == 0x03 || byte(4) == 0x17))
         ++statements;
       rest.remove_prefix(size);
@@ -129,6 +132,8 @@ struct ClientStream {
 
 }  // namespace
 
+/// Records when each event first arrives, by the number in its ce-id header. It answers requests to /slow/ after
+/// kSlowResponseDelay, those to /hang/ never, and all others at once.
 void serve_webhooks(const std::string& port, WebhookArrivals& arrivals) {
   constexpr std::string_view kAnswer = "HTTP/1.1 204 No Content\r\n\r\n";
   constexpr std::string_view kEndOfHead = "\r\n\r\n";
@@ -166,8 +171,9 @@ void run_statement_counting_proxy(const std::string& port, const DatabaseAddress
                                   DatabaseUsageCounters& use) {
   SocketLoop loop(port);
   std::map<int, ClientStream> clients;
+  // Maps each client's socket to its socket to the database, and the other way round.
   std::map<int, int> peers;
-  // MySQL's server speaks first, so it is called as soon as a client is there.
+  // A MySQL server speaks first, so the proxy connects to the database as soon as it has accepted a client.
   const auto on_connection = [&](int client) {
     const int server = open_tcp(database.host, database.port, false);
     loop.watch(server);

@@ -52,6 +52,8 @@ double rate_of_drain(const std::function<StepResult()>& run) {
 
 }  // namespace
 
+/// Drains the store as `waybill relay --drain` does, with the settings that the store itself holds (its "rules") and
+/// without maintenance. The URL `bench:` is a placeholder, for which the connector returns `transport`.
 double drain_rate_with_store_rules(const BenchStoreFactory& store, const std::filesystem::path& file,
                                    std::unique_ptr<ITransport> transport) {
   RelayService relay(
@@ -67,7 +69,7 @@ double drain_rate_to_null_transport(const Context& context, const std::filesyste
 
 namespace {
 
-/// Each has a value for each round. The CPU times are microseconds for an event.
+/// Each vector has a value for each round. The CPU times are in microseconds per event.
 struct DrainRounds {
   std::vector<double> rates;
   std::vector<double> relay_cpu_us;

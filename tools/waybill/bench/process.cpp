@@ -144,6 +144,7 @@ ChildProcess::ChildProcess(const std::function<void()>& body) {
   if (pid_ < 0) fail(errno, "can't start a child process");
   if (pid_ > 0) return;
   restore_default_signals();
+  // The child must die with its parent. The test after this call catches a parent that has died before it.
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(1);
   try {

@@ -12,6 +12,8 @@
 
 namespace waybill::bench {
 
+/// The target of a measurement. at_least() bounds Measurement::ratio, the factor by which Waybill beats the baseline,
+/// so at_least(0.5) allows it to be half as good. below() bounds Measurement::ours, in the line's own unit.
 struct Goal {
   enum class Kind { ratio_at_least, value_below };
   Kind kind{Kind::ratio_at_least};

@@ -16,16 +16,20 @@
 
 namespace waybill::bench {
 
-/// Rows of the outbox that are written by SQL, numbered from `first` on.
+/// Describes outbox rows that fill() generates by SQL, numbered from `first` on.
 struct ServerFixtureRows {
   std::uint64_t first{1};
   std::uint64_t count{0};
-  std::string aggregate;     ///< The aggregate is SQL in terms of the number n.
-  std::string state;         ///< The state is SQL for publish_status and retry_count.
-  std::chrono::days age{0};  ///< It is exact only to the offset of the session's time zone.
+  /// An SQL expression for aggregate_id in terms of the row's number n, such as `CONCAT('order-', n % 100)`.
+  std::string aggregate;
+  /// SQL for publish_status and retry_count, such as `2, 0` for a succeeded event.
+  std::string state;
+  /// How long ago the rows were created and updated. It may be off by the offset of the session's time zone.
+  std::chrono::days age{0};
 };
 
-/// A derived class drops what is left in its destructor, by drop_all(). Methods throw std::runtime_error.
+/// One database server, and the databases that this run has created on it. A derived class must call drop_all() in its
+/// destructor. Methods throw std::runtime_error.
 class DatabaseServer {
  public:
   using File = std::filesystem::path;

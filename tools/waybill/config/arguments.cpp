@@ -24,6 +24,8 @@ CLI::Option* add_duration(CLI::App& app, const std::string& names, Duration& tar
       ->default_str(format_duration(target));
 }
 
+/// Waybill reads configuration files itself, so CLI11's `configurable` flag is free to mark the options that top-level
+/// keys and variables without a verb's name must not set.
 void ignore_global_settings(CLI::Option& option) { option.configurable(false); }
 
 bool accepts_global_settings(const CLI::Option& option) { return option.get_configurable(); }
@@ -63,7 +65,8 @@ CLI::Option* add_time(CLI::App& app, const std::string& names, std::string& targ
 
 CLI::Option* add_operands(CLI::App& app, const std::string& name, std::vector<std::string>& target,
                           const std::string& help) {
-  // Where CLI11 allows extra arguments it reads [a,b] as a and b. So all are expected, and take_all() counts none.
+  // With allow_extra_args(), CLI11 would split an argument written as [a,b] into a and b. So the option instead
+  // "expects" the maximum number of values, and add_list()'s take_all() keeps CLI11 from complaining about fewer.
   constexpr int kAny = CLI::detail::expected_max_vector_size;
   return add_list(app, name, target, help)->expected(kAny, kAny);
 }
@@ -89,7 +92,9 @@ void ignore_case_of_choices(CLI::App& app) {
       });
 }
 
-// CLI11's errors have no fields, so their parts are taken from the text.
+// CLI11's errors have no fields, so their parts are cut out of the text. For example, `--order: x not in
+// {none,aggregate}` becomes `--order must be none or aggregate, not 'x'`. An error of another kind than those below
+// keeps its text.
 std::string explain(const CLI::ParseError& error) {
   const std::string what = error.what();
   const std::string name = what.substr(0, what.find_first_of(": "));

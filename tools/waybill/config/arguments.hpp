@@ -23,8 +23,9 @@ struct DurationRange {
 /// Adds a duration such as `250ms` or `30d`. Here and below, the target's value is the default.
 CLI::Option* add_duration(CLI::App& app, const std::string& names, Duration& target, const std::string& help,
                           DurationRange range = {});
-/// Keeps an option from the top level of the configuration file and from variables that name no verb. It is for a flag
-/// whose shared setting is meant for other verbs, such as the port that a relay listens on.
+/// Keeps an option from being set by a top-level key of the configuration file, or by an environment variable that
+/// names no verb. Use it for a flag whose shared setting is meant for other verbs, such as the port that a relay
+/// listens on.
 void ignore_global_settings(CLI::Option& option);
 [[nodiscard]] bool accepts_global_settings(const CLI::Option& option);
 /// Adds an option that takes one of the words in `choices`, which are written as `none|aggregate`.

@@ -9,6 +9,8 @@
 namespace waybill::cli {
 namespace {
 
+/// The script is one `case` on "VERB FLAG", where FLAG is the word before the cursor. write_bash_completion() puts the
+/// branches between these two parts. Bash splits `--flag=value` into three words, hence the tests for `=`.
 constexpr const char* kBashPrologue = R"(# Completion for waybill, as `waybill manual --completion` prints it.
 _waybill() {
   local verb=${COMP_WORDS[1]} word=${COMP_WORDS[COMP_CWORD]} flag=${COMP_WORDS[COMP_CWORD - 1]} words=
@@ -27,7 +29,8 @@ constexpr const char* kZshPrologue = R"(#compdef waybill
 _waybill() {
   local -a verbs flags
 )";
-// Found in $fpath, the file is the body of the function; else it was sourced.
+// If zsh has autoloaded the file from $fpath, the file runs as the completion function and must complete at once. If it
+// was sourced, it only registers the function.
 constexpr const char* kZshEpilogue = R"(  esac
   if (( CURRENT == 2 )) || [[ $words[2] == help ]]; then
     _describe verb verbs
@@ -68,8 +71,8 @@ bool takes_file_path(const OptionHelp& flag) {
   return flag.value == "FILE" || flag.value == "PATH" || flag.value == "PROGRAM" || flag.value.starts_with("DIR");
 }
 
-/// After a flag that takes a value, bash offers its choices, or else names of files. `verb` is the beginning of
-/// the shell's pattern, with its quote.
+/// Writes a `case` branch for each flag that takes a value. Bash then offers the flag's choices, or else file names.
+/// `verb` is the start of the branch's pattern with its opening quote: `'relay` for one verb, or `*'` for any.
 void write_bash_values(std::ostream& out, const std::string& verb, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags)
     if (!flag.value.empty())
@@ -82,6 +85,8 @@ std::string bash_flags(const std::vector<OptionHelp>& flags) {
   return words;
 }
 
+/// Writes a specification for zsh's _arguments for each flag, such as `--order=[help]:ORDER:(none aggregate)`. A
+/// leading `*` lets the flag be repeated.
 void write_zsh_flags(std::ostream& out, const std::vector<OptionHelp>& flags) {
   for (const OptionHelp& flag : flags) {
     std::string spec = (flag.is_repeatable ? "*--" : "--") + flag.name + (flag.value.empty() ? "[" : "=[") +

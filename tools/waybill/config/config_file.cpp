@@ -1,5 +1,10 @@
 // Reads the TOML file of `--config`. It checks the names of all keys, gives values to the options that have none yet,
 // and reads the sections that describe tables, routes, sources, subscriptions and stores.
+//
+// Plain keys are the long names of flags. They stand at the top level, or in a table named after a subcommand ("verb"),
+// such as [relay]. An option takes the first value that it finds: on the command line, in the environment, in its
+// verb's table, at the top level, or in the verb's `also_table` (`stats`, for example, also reads [relay]). A parameter
+// `owner` is the table whose sections are read: the file's root, a [[store]] or a [[source]].
 
 #include "config/config_file.hpp"
 
@@ -41,7 +46,7 @@ constexpr std::string_view kSourceSection = "source";
 constexpr std::string_view kStoreSection = "store";
 constexpr std::string_view kRetryKey = "retry";
 
-/// These keys begin lists of sections, but with a plain value they may be the keys of flags.
+/// These keys have two uses: `[[store]]` begins a list of sections, while `store = "…"` sets the flag of that name.
 bool is_array_of_tables_key(std::string_view key) {
   return key == kStoreSection || key == kSubscriptionSection || key == kSourceSection;
 }
@@ -107,11 +112,13 @@ class ConfigFile {
   toml::table root_;
 };
 
+// Throws the error for an unknown name, with the nearest of `candidates` as a hint. For a key at the top level, in
+// [relay] or in a [[route]], it prefers to say where the key belongs if it is valid somewhere else.
 void ConfigFile::fail_unknown(const toml::node& node, const std::string& what, std::string_view name,
                               const std::vector<std::string>& candidates) const {
   const std::string near = nearest_name(name, candidates);
   std::string meant = near.empty() ? "" : "did you mean '" + near + "'?";
-  // A key that is right in another place is no misspelling, unless it differs from one of these only in - and _.
+  // That does not apply if the key differs from the nearest candidate only in - and _, which is a plain misspelling.
   const auto is_alike = [](char a, char b) { return a == b || (a == '-' && b == '_') || (a == '_' && b == '-'); };
   const bool is_of_relay = what == "key" || what == "key in [relay]" || what == "key in [[route]]";
   if (is_of_relay && !std::equal(name.begin(), name.end(), near.begin(), near.end(), is_alike))
@@ -199,6 +206,8 @@ const toml::table& ConfigFile::section(const toml::node& node) const {
   fail(node, "this must be a section of its own, as [table.columns] is");
 }
 
+// Reads [table.columns], [table.paths] or [table.constants]. Each key is a column of Waybill's own table, or
+// `header.NAME` for one of the event's headers.
 std::map<std::string, std::string> ConfigFile::column_map(const toml::node* node) const {
   std::map<std::string, std::string> column_map;
   if (node == nullptr) return column_map;
@@ -217,6 +226,8 @@ std::map<std::string, std::string> ConfigFile::column_map(const toml::node* node
   return column_map;
 }
 
+// Reads [table.status], which gives for each of Waybill's states the value or values that stand for it in the user's
+// status column. `text` remembers whether the values so far were strings, since they must all be of one type.
 void ConfigFile::read_status(const toml::node& node, StatusValues& status) const {
   const std::map<std::string_view, std::vector<std::string>*> places{
       {"pending", &status.pending},     {"in_progress", &status.in_progress}, {"retrying", &status.retrying},
@@ -301,7 +312,7 @@ void set_route_key(RouteOptions& route, std::string_view key, const std::vector<
 }
 
 RouteOptions ConfigFile::read_route(const toml::table& table) const {
-  // `to` precedes its options.
+  // Keys are applied in this order. `to` must come first, because the last three become options of its URL.
   std::vector<std::string> names{"to", "match", "name", "workers", "max_age", kHeaderKey, kBearerTokenKey, kQueryKey};
   names.insert(names.end(), DeliveryPolicy::kKeys.begin(), DeliveryPolicy::kKeys.end());
   check_table_keys(table, "[[route]]", names);
@@ -405,9 +416,10 @@ std::vector<ListedStore> ConfigFile::read_stores() const {
   return stores;
 }
 
-/// Returns whether this verb uses the key. An operator's shell lacks the variables with the service's secrets, so an
-/// unset one must not fail a verb that has no need of it. A verb that only names routes falls back on those in the
-/// store.
+/// Returns whether this verb uses the key, so that an unset ${VARIABLE} in its value must be an error. Other keys with
+/// such a value are dropped: an operator's shell lacks the variables with the service's secrets, and that must not fail
+/// a verb that has no need of them. A verb that only shows routes falls back on those saved in the store. `section` is
+/// a verb's name, `store` inside a [[store]], or empty at the top level.
 bool verb_needs_key(const Verb& verb, const CLI::App& app, std::string_view section, std::string_view key) {
   const bool delivers = verb.name == "relay" || verb.name == "serve";
   const bool is_of_store = section.empty() || section == kStoreSection;

@@ -53,8 +53,10 @@ std::string to_variable_name(std::string name) {
   return name;
 }
 
-/// Returns the names in order of precedence. A name without a verb sets up a service: it must not narrow the `list` or
-/// widen the `cancel` that somebody runs in the same container.
+/// Returns the variables that can set the option, in order of precedence: the verb's own (RELAY_BATCH), the name
+/// without a verb (BATCH), and that of the verb whose settings this one also reads (`also_table`). Apart from the
+/// common options, `to` and `otlp`, a name without a verb applies only to the verbs that run as services. It must not
+/// narrow the `list` or widen the `cancel` that somebody runs in the same container.
 std::vector<std::string> variable_names_of(const Verb& verb, const CLI::Option& option) {
   const bool is_service = verb.name == "relay" || verb.name == "work" || verb.name == "serve" || verb.name == "consume";
   std::vector<std::string> names;

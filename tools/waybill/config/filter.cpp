@@ -30,6 +30,7 @@ Timestamp read_search_time(const std::string& text, Timestamp now) {
   return resolve_time(text, now);
 }
 
+// Returns whether any flag narrows the choice of events. --subscription and --deliveries don't count.
 bool FilterOptions::any() const {
   const auto selects = [](const auto& one) {
     return !one.second.empty() && one.first != "subscription" && one.first != "deliveries";
@@ -59,6 +60,9 @@ void FilterOptions::suggest_like_flag(const Session& session, const std::string&
                           "-like takes prefixes, globs and lists in any letter case");
 }
 
+/// Adds a flag for each of the library's search terms, which the HTTP API shares. A term's `type` is the placeholder in
+/// the help, and also decides how its value is checked. Only --status has the type STATUS, and only --min-retries has
+/// N.
 void add_filter_options(CLI::App& app, FilterOptions& options) {
   const std::string group = "Which events (all conditions must hold)";
   for (const SearchTerm& term : search_terms()) {

@@ -1,4 +1,5 @@
-// "Did you mean" hints for verbs, flags, keys and URL schemes that Waybill does not have, but other programs do.
+// "Did you mean" hints for verbs, flags, keys and URL schemes that Waybill does not have, but other programs do. Each
+// public function returns a phrase to add to an error message, or an empty text if it has no hint.
 
 #include "config/guesses.hpp"
 
@@ -22,7 +23,8 @@ constexpr bool kWithHints = true;
 #endif
 
 struct Hint {
-  std::string_view words;  ///< They are written as `a|b`.
+  /// The words that a user may have tried, written as `a|b`.
+  std::string_view words;
   std::string_view suggestion;
 };
 
@@ -45,7 +47,7 @@ constexpr auto kVerbHints = std::to_array<Hint>({
     {"completion|completions", "`waybill manual --completion` prints it"},
 });
 
-/// A guess counts only where the verb has the flag.
+/// Here the suggestion is the name of one of Waybill's flags. It is offered only if the running verb has that flag.
 constexpr auto kFlagHints = std::to_array<Hint>({
     {"s|d|db|database|database-url|dsn|url", "store"},
     {"t|dest|destination|target|sink|url|endpoint|webhook", "to"},
@@ -151,6 +153,7 @@ std::string guess_for_url_option(std::string_view name) {
   return "?" + option + "=… is an option of " + owner + " URL; `waybill urls` lists them";
 }
 
+/// Says where a misplaced key of the configuration file belongs: at the top, in [relay], in a [[route]] or in a URL.
 std::string guess_for_key(std::string_view key) {
   if constexpr (!kWithHints) return {};
   const std::string flag = with_word_separator('-', key);
@@ -187,6 +190,7 @@ std::string guess_for_scheme(std::string_view scheme) {
   return find_hint(scheme, kSchemeHints);
 }
 
+/// Gives a hint if no event has this number, but the word is the name of a status or the id of an event's row.
 std::string hint_for_unknown_event(const std::string& number, IEventRepository& store, std::string_view verb) {
   if constexpr (!kWithHints) return {};
   const std::optional<std::uint64_t> id = detail::parse_number<std::uint64_t>(number);

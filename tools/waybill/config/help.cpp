@@ -13,6 +13,9 @@
 namespace waybill::cli {
 namespace {
 
+/// Collects what the help says about one option or positional argument ("operand"). The fields in the initializer are
+/// the long name, the value's placeholder, the choices, the usage (set below), the description, the group, and whether
+/// it may be repeated. CLI11 appends the choices to the placeholder, as in ORDER:{none,aggregate}, so they are cut off.
 OptionHelp describe_option(const CLI::Option& option) {
   const bool is_operand = option.get_positional();
   const std::string type = option.get_items_expected_max() == 0 ? "" : option.get_type_name();
@@ -49,6 +52,7 @@ std::vector<OptionHelp> describe_options(const CLI::App& app, bool common) {
   return options;
 }
 
+/// Returns the term with its text from `column` on, wrapped at kWidth. A term too long for that gets a line of its own.
 std::string help_entry(const std::string& term, std::string_view text, std::size_t column) {
   constexpr std::size_t kWidth = 120;
   std::string lines;

@@ -12,11 +12,14 @@
 namespace waybill::cli {
 namespace {
 
+/// Returns whether the text is a URL without `PATTERN=` in front. A URL's query has `=` too, so the test goes by its
+/// start: a known scheme, any `scheme://` before the first `=`, or an AWS ARN. An ARN is no valid destination, but
+/// passes here so that the later check of the URL can say what to write instead.
 bool is_bare_url(std::string_view text, const TransportRegistry& transports) {
   const auto colon = text.find(':');
   if (colon == std::string_view::npos) return false;
   if (transports.knows(text.substr(0, colon))) return true;
-  if (text.starts_with("arn:aws") && text.find('?') <= text.find('=')) return true;  // Its check says what to write.
+  if (text.starts_with("arn:aws") && text.find('?') <= text.find('=')) return true;
   return text.substr(colon).starts_with("://") && text.find('=') > colon;
 }
 
@@ -33,6 +36,7 @@ RouteOptions parse_route(std::string_view text, const TransportRegistry& transpo
   return {RoutePattern::parse(text.substr(0, equals)), std::string{text.substr(equals + 1)}};
 }
 
+/// Adds an option that takes a positive duration or the word `never`, for which `target` is set to the value `never`.
 void add_duration_or_never(CLI::App& app, const std::string& name, std::optional<Duration>& target,
                            const std::string& help, std::optional<Duration> never = {}) {
   const auto read = [&target, name, never](const std::string& text) {
@@ -66,7 +70,7 @@ std::vector<std::string> rules_set_by_flags(const CLI::App& app) {
     if (const CLI::Option* flag = app.get_option_no_throw("--" + std::string{rule.name});
         flag != nullptr && flag->count() > 0)
       names.emplace_back(rule.name);
-  // The rules `pipeline` and `idle-poll` have a say in these.
+  // These flags are not named like a rule, but the store's rules `pipeline` and `idle-poll` affect their values too.
   for (const std::string name : {"workers", "poll", "recovery"})
     if (const CLI::Option* flag = app.get_option_no_throw("--" + name); flag != nullptr && flag->count() > 0)
       names.push_back(name);

@@ -16,7 +16,7 @@ constexpr const char* kBackslashAdvice =
     R"(in double quotes a backslash begins an escape; put a path in single quotes, as in 'C:\data', or write \\)";
 constexpr const char* kListAdvice = R"(several values are written as a list, as in to = ["a", "b"])";
 
-/// The first pattern that matches the parser's description gives the cure.
+/// Pairs of a glob and an advice. The first glob that matches the parser's description of the error gives the advice.
 constexpr auto kAdviceByParseError = std::to_array<std::pair<std::string_view, const char*>>({
     {"*table header: cannot*", "this section is given twice; merge the two, or write each of a list like [[route]]"},
     {"*: cannot*", R"(this key is given twice; keep one, or make the values a list, as in to = ["a", "b"])"},
@@ -33,7 +33,7 @@ constexpr auto kAdviceByParseError = std::to_array<std::pair<std::string_view, c
      R"(only numbers, true and false go without quotes; put other values in straight quotes, as in lease = "30s")"},
 });
 
-/// Returns the position behind the string that begins at `at`.
+/// Returns the position after the string that begins at `at`, in single, double or triple quotes.
 std::size_t end_of_toml_string(std::string_view text, std::size_t at) {
   const char quote = text[at];
   const std::string closing(text.substr(at, 3) == std::string(3, quote) ? 3 : 1, quote);
@@ -49,7 +49,8 @@ bool is_unescaped_path(std::string_view text) {
          std::isalnum(static_cast<unsigned char>(text[4])) != 0;
 }
 
-/// Returns whether the text begins with a blank that pages and chats use, and that TOML does not know.
+/// Returns whether the text begins with a Unicode space, as text copied from web pages and chats often has. TOML does
+/// not take those as white space.
 bool starts_with_unicode_space(std::string_view text) {
   constexpr std::array<std::string_view, 4> kOthers{"\u00A0", "\u202F", "\u3000", "\uFEFF"};
   const std::string_view three = text.substr(0, 3);
@@ -58,7 +59,9 @@ bool starts_with_unicode_space(std::string_view text) {
 }
 
 /// Finds what the parser would not report, or only with the wrong cause: a key of so many parts that its recursion
-/// overflows the stack, a Windows path such as "C:\temp", whose escapes happen to be valid, and an odd blank.
+/// overflows the stack, a Windows path such as "C:\temp", whose escapes happen to be valid, and a Unicode space. Each
+/// step covers one string, one comment or one other byte. `dots` counts the dots of the current key, and `depth` the
+/// open brackets.
 void check_toml_text(std::string_view text, const std::string& path) {
   constexpr int kMaxNestingDepth = 16;
   int dots = 0;

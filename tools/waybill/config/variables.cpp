@@ -34,12 +34,13 @@ bool is_variable_name(std::string_view name) {
   return !name.empty() && std::all_of(name.begin(), name.end(), fits);
 }
 
-/// The values of the environment, and behind them those of an env-file.
+/// Looks up variables in the environment, and then in an env-file. `expanded_values` collects every value that is
+/// substituted, so that the check for secrets in the file (warnings.cpp) can tell them from literal ones.
 struct Variables {
   std::vector<std::string>& expanded_values;
   std::map<std::string, std::string> env_file_values{};
-  std::string
-      env_file_error{};  ///< Says why the file could not be read, which matters only to a verb that needs a value.
+  /// Says why the file could not be read, which matters only to a verb that needs a value.
+  std::string env_file_error{};
 
   /// Returns an empty text for a variable that is not set.
   [[nodiscard]] std::string value(const std::string& name) const {
@@ -127,6 +128,10 @@ std::string file_and_line_in(const std::string& path, const toml::node& node) {
   return path + ":" + std::to_string(node.source().begin.line);
 }
 
+/// Expands the strings of one section, whose `name` is empty for the top level. From there it descends into the tables
+/// of verbs and into each [[store]]. Any other value, such as [table] or all [[route]]s, is expanded as a whole under
+/// its key. If it has an unset variable and the running verb does not need the key, the key is removed instead of
+/// failing.
 void expand_section(toml::table& table, std::string_view name, const std::string& path, const IsKeyNeeded& is_needed,
                     const Variables& variables) {
   std::vector<std::string> unusable;
@@ -152,6 +157,8 @@ void expand_section(toml::table& table, std::string_view name, const std::string
 
 }  // namespace
 
+/// Expansion is on with `expand-env = true`, or with an `env-file` unless `expand-env = false`. Both keys are removed.
+/// If the file has neither, nothing is expanded, and the first ${NAME} gets a warning.
 void expand_variables(toml::table& root, const std::string& path, const IsKeyNeeded& is_needed, CommonOptions& common) {
   const auto place_of = [&](const toml::node& node) { return file_and_line_in(path, node); };
   Variables variables{common.variables};
@@ -170,7 +177,7 @@ void expand_variables(toml::table& root, const std::string& path, const IsKeyNee
     if (*expands) expand_section(root, "", path, is_needed, variables);
     return;
   }
-  // The name is not repeated, because the text may be a password.
+  // The warning gives only the line and not the variable's name, because the text may be a password.
   const toml::node* first = nullptr;
   for_each_toml_string(root, [&](toml::value<std::string>& text) {
     const std::string_view value = text.get();

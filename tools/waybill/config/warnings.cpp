@@ -66,7 +66,8 @@ void warn_about_risky_url(const LogSink& log, std::string_view text) {
   for (const auto& [option, value] : url.query)
     if (is_secret_file_option(option)) warn_if_world_readable(log, value);
   for (const Finding& weak : find_security_weaknesses(text)) log(LogLevel::warning, weak.detail + "; " + weak.advice);
-  // These refuse a name that they don't know.
+  // HTTP and brokers fill in placeholders, and refuse unknown ones themselves. Elsewhere a {name} is probably a
+  // mistake.
   if (url.scheme == "http" || url.scheme == "https" || brokers::find_broker(url.scheme) != nullptr) return;
   std::erase_if(url.query, [](const auto& option) { return option.first == "template"; });
   const std::string shown = url.redacted();

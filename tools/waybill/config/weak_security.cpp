@@ -41,7 +41,8 @@ bool leaves_machine_unencrypted(const std::string& address) {
   return host != "localhost" && host != "::1" && !is_loopback_number;
 }
 
-/// The settings that the broker's client refuses, such as those that switch verification off, need no warning.
+/// Checks the `name=value` settings that are passed through to librdkafka. Those that the Kafka transport refuses, such
+/// as the ones that switch verification off, need no warning.
 void check_librdkafka_settings(const std::string& settings, char separator, UrlSecurityFindings& found) {
   for (std::string_view value : detail::split_at(separator, settings)) {
     const std::string name{detail::trim(detail::cut_word(value, '='))};
@@ -65,6 +66,7 @@ void check_kafka_security(UrlSecurityFindings& found) {
     check_librdkafka_settings(read_text_file(found.text("librdkafka_file"), "librdkafka_file"), '\n', found);
 }
 
+/// Parses `verify` on its own, so that it takes every spelling of a boolean and the URL's other options don't matter.
 bool skips_verification(const Url& url) {
   constexpr std::array<OptionSpec, 1> kVerify{{{"verify", OptionType::boolean, "yes", ""}}};
   Url alone;

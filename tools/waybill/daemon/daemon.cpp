@@ -1,5 +1,9 @@
-// Signal handling for the verbs that keep running, such as `relay` and `serve`: stop on SIGINT and SIGTERM, reload on
-// SIGHUP, and reap orphaned processes. daemon.hpp has the rules.
+// Signal handling for the verbs that keep running, such as `relay` and `serve`. The signals are blocked in all threads,
+// and the main thread takes them one by one in await_signal():
+// - SIGINT and SIGTERM end the run in good order. A further SIGINT ends the process within two seconds.
+// - SIGHUP runs this command with `--check` in a child process, if a settings file has changed. If the check passes,
+//   the run ends and the process executes itself again (reload.cpp).
+// - SIGCHLD reaps that child, and orphaned processes.
 
 #include "daemon/daemon.hpp"
 
@@ -50,6 +54,8 @@ void Daemon::run_until_signal() {
   enable_forced_exit_on_sigint();
 }
 
+// Runs `work` on another thread while this one handles signals. It calls `stop` when the run is to end, and `stop_now`
+// after a second Ctrl-C. When the work has ended, its thread sends SIGCHLD to this one, only to wake it.
 void Daemon::run_until_signal(const std::function<void()>& work, const std::function<void()>& stop,
                               const std::function<void()>& stop_now) {
   std::atomic<bool> done{false};
@@ -149,8 +155,9 @@ void Daemon::cancel_config_check() noexcept {
   config_check_pid_.reset();
 }
 
-// Only this thread's children: the programs of exec: are those of the workers, who need their exit statuses. As
-// process 1 we are given all orphans, and Linux gives them to the first thread.
+// __WNOTHREAD reaps only this thread's children. The programs of exec: are children of the worker threads, which need
+// their exit statuses. Orphans are still reaped when waybill is process 1, because Linux gives them to the first
+// thread.
 void Daemon::reap_children() {
   int status = 0;
   for (pid_t child = 0; (child = ::waitpid(-1, &status, WNOHANG | __WNOTHREAD)) > 0;)

@@ -65,7 +65,8 @@ bool runs_verb(const fs::path& process, const std::string& verb) {
   return first == verb && (name == "waybill" || name == program_invocation_short_name);
 }
 
-/// The descriptors of another user's process can't be seen: then it is enough that the file is that user's.
+/// Returns whether the process, given as its folder in /proc, has the file open. The descriptors of another user's
+/// process can't be read, so then it is enough that the file and the process belong to the same user.
 bool holds_file(const fs::path& process, const OpenSocketOrLock& file) {
   bool seen = false;
   for (const fs::path& descriptor : entries_in(process / "fd")) {
@@ -77,6 +78,8 @@ bool holds_file(const fs::path& process, const OpenSocketOrLock& file) {
   return !seen && ::stat(process.c_str(), &info) == 0 && info.st_uid == file.user;
 }
 
+/// Throws unless one of `files` is held by a waybill process that runs `verb`. If the parent is such a process, this
+/// check is part of its reload, and only the parent counts.
 void require_held_by_same_verb(const std::string& place, const std::vector<OpenSocketOrLock>& files,
                                const std::string& verb, const LogSink& log) {
   const fs::path parent = "/proc/" + std::to_string(::getppid());
@@ -120,6 +123,7 @@ int try_to_bind(const addrinfo& address) {
   return error;
 }
 
+/// Returns whether listening on `wide` also occupies `host`. `::` covers all addresses, and 0.0.0.0 all of IPv4.
 bool host_covers(const std::string& wide, const std::string& host) {
   return wide == host || wide == "::" || (wide == "0.0.0.0" && host.find(':') == std::string::npos);
 }
@@ -156,6 +160,8 @@ void ListenCheck::check_zmq_endpoint(const std::string& endpoint) {
     address(server::ListenAddress::parse(place));
 }
 
+// Checks the path of a ZeroMQ ipc:// socket. Its listener holds a flock() on PATH.lock, so the path is free if that
+// file is missing or can be locked.
 void ListenCheck::check_socket_path(const std::string& path) {
   if (path.size() >= sizeof(sockaddr_un::sun_path))
     throw_cannot_listen(path, "the path of a socket has at most 107 bytes");

@@ -32,8 +32,10 @@ constexpr const char* kOwnProgram = "/proc/self/exe";
 
 using TextsByPath = std::map<std::string, std::string>;
 
+/// What one run passes to the next. It is stored as the flag (0 or 1), followed by each path and its text in quotes.
 struct ReloadHandover {
   TextsByPath previous_texts;  ///< The texts of the last run that worked; empty when there is no way back.
+  /// The run must use `previous_texts` instead of reading the files.
   bool is_rollback{false};
 };
 
@@ -87,7 +89,7 @@ std::vector<char*> pointers_to(std::vector<std::string>& arguments) {
 
 [[noreturn]] void reexec_with(const ReloadHandover& handover) {
   std::vector<std::string> arguments = own_arguments();
-  // Not closed at once: the thread of a delivery that does not end may still use them.
+  // The descriptors are closed by the exec and not before, because the thread of a hanging delivery may still use them.
   ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
   write_reload_handover(handover);
   ::execv(own_executable_path().c_str(), pointers_to(arguments).data());
@@ -147,6 +149,9 @@ bool was_reload_rolled_back() { return settings_of_this_run().inherited.is_rollb
 
 void discard_rollback_settings() { settings_of_this_run().inherited = {}; }
 
+/// A run that has started properly discards the inherited texts before it ends. If they are still here, this run came
+/// from a reload and could not start. The process then executes itself again, with the old texts and the present files
+/// in turn, until one of them starts or a stop signal comes. It waits a second after each failed rollback.
 void go_back_if_reload_failed() {
   const ReloadHandover& inherited = settings_of_this_run().inherited;
   if (inherited.previous_texts.empty() || gets_stop_signal_within(inherited.is_rollback ? 1 : 0)) return;

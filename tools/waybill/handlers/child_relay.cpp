@@ -1,5 +1,7 @@
-// Runs the relay as a child process of a service that has handlers (`waybill relay --handlers`). The two talk over the
-// child's standard input and output; see docs/contributing/handlers.md.
+// Runs the relay as a child process of an application (the "service") whose handler functions take the events: `waybill
+// relay --handlers`. The two exchange lines of JSON over the child's standard input and output. The service first sends
+// `start`, with the store and the event types. The relay adds a route to the URL `service:`, whose transport calls the
+// handlers, and answers `ready` once it runs. docs/contributing/handlers.md has the protocol.
 
 #include "handlers/child_relay.hpp"
 
@@ -25,7 +27,8 @@
 namespace waybill::cli {
 namespace {
 
-/// Moves a standard stream out of the reach of other code and of child processes.
+/// Returns a close-on-exec duplicate of a standard stream, and points the stream itself at /dev/null. Other code and
+/// child processes then can't disturb the protocol.
 int move_to_private_descriptor(int standard) {
   const int taken = ::fcntl(standard, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
   const int nothing = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -46,6 +49,7 @@ void drop_inherited_process_state() {
   pthread_sigmask(SIG_SETMASK, &none, nullptr);
 }
 
+/// Returns the callbacks for the service's requests, and for the end of the link, as when the service has died.
 transports::ServiceListener make_service_listener(StatusResponder& status, LogSink log) {
   const auto on_request = [&status](std::string_view kind) {
     if (kind == "status") status.request();
@@ -64,7 +68,8 @@ transports::ServiceListener make_service_listener(StatusResponder& status, LogSi
   return {on_request, on_end};
 }
 
-/// The user's other routes come first. One that names `service:` itself, for its policy, replaces the usual one.
+/// Adds the route to the handlers after the user's own routes. If the user has written a route to `service:`, in order
+/// to give it a policy, that one is used instead.
 void add_service_route(const StartMessage& start, RelayArguments& arguments, Session& session) {
   std::vector<RouteOptions> routes = effective_routes(std::exchange(arguments.to, {}), session);
   const auto is_for_service = [](const RouteOptions& route) { return route.url == "service:"; };
@@ -106,6 +111,8 @@ void require_no_other_relay(const RoutePattern& match, const Session& session) t
   context.log = nullptr;
   // A relay of the opposite kind conflicts with this one exactly if their routes overlap.
   for (const ListedRelay& other : listed_relays(*session.stores.open(session.common.store, context)))
+    // are_rivals() serves here as a test for overlapping routes: between a write-once relay and one that is not, that
+    // is all it checks. So this relay is described as the opposite kind of `other`.
     if (other.delivers() && are_rivals({.routes = {{"", match.to_string()}}, .write_once = !other.write_once}, other))
       throw ConfigError("the relay " + other.owner + " takes these events too; stop the handlers that run in the " +
                         "background, and give tests that run side by side a database each");

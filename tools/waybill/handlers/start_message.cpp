@@ -22,6 +22,8 @@ Value read_message_field(const nlohmann::json& message, const std::string& name,
   }
 }
 
+/// Builds the store's URL from the message's fields. `store_options` and `table` override the URL's own options, while
+/// `user` and `password` apply only if the URL has none.
 std::string parse_store_url(const nlohmann::json& message) {
   const auto text = [&](const char* name) { return read_message_field<std::string>(message, name); };
   if (text("store").empty()) throw ConfigError("the handlers have no store");
@@ -30,7 +32,7 @@ std::string parse_store_url(const nlohmann::json& message) {
   if (!text("table").empty()) options["table"] = text("table");
   std::erase_if(url.query, [&](const auto& option) { return options.contains(option.first); });
   url.query.insert(url.query.end(), options.begin(), options.end());
-  // Pools have a login also for a file, which takes none.
+  // An application's connection pool may have a login even for SQLite, whose URL takes none.
   if (url.has_authority && url.scheme != "sqlite") {
     if (url.user.empty() && url.option("user") == nullptr) url.user = text("user");
     if (!url.password && url.option("password_file") == nullptr && url.option("password_command") == nullptr &&

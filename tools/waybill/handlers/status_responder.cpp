@@ -22,8 +22,9 @@ class ServiceHealthChecker {
  public:
   ServiceHealthChecker(const RelayService& relay, const Session& session) : relay_(relay), session_(session) {}
 
-  /// The packages wait 5 seconds, and take silence for a relay that can't work. A large backlog must not cause that, so
-  /// a slow count is left for the next answer.
+  /// Returns within about 4 seconds, because the client packages wait 5 and take silence for a relay that can't work.
+  /// The store's events are counted on another thread. If a large backlog makes that too slow, the verdict is
+  /// "unknown", and the next call uses the result of the same count, unless that was begun over two minutes ago.
   [[nodiscard]] HealthVerdict current_verdict() {
     const Clock::time_point deadline = Clock::now() + std::chrono::seconds{4};
     const StoreStatus own = status_after_transients();
@@ -96,6 +97,8 @@ std::size_t StatusResponder::await_requests() {
   return is_stopping_ ? 0 : std::exchange(pending_request_count_, 0);
 }
 
+// Starts the thread that answers. Requests that have piled up all get the same answer. The result is a scope guard: it
+// points to nothing, and its deleter stops and joins the thread.
 std::shared_ptr<void> StatusResponder::serve(const RelayService& relay, const Session& session, Send send) {
   thread_ = detail::start_thread([this, &relay, &session, send = std::move(send)] {
     ServiceHealthChecker verdicts(relay, session);

@@ -15,11 +15,12 @@ constexpr std::size_t kMaxEventTypeLabels = 100;
 constexpr std::string_view kOverflowTypeLabel = "other";
 constexpr const char* kMetricNamePrefix = "waybill_";
 
-/// Says when a counter's series begin at 0.
+/// Says which series of a counter are written as 0 before anything has been counted. Prometheus' increase() does not
+/// see the first value of a series, so without the 0 it would miss the first failure.
 enum class ZeroInitialization {
   at_start,        ///< The metric has no labels.
   with_route,      ///< Each known route has a series without an event type.
-  with_each_type,  ///< So has each event type that the route has delivered. It is part of waybill_route_failures_total.
+  with_each_type,  ///< As with_route, and also a series for each event type that the route has delivered.
   never
 };
 
@@ -27,8 +28,8 @@ struct Description {
   std::string_view name;
   std::string_view help;
   ZeroInitialization zero_initialization{ZeroInitialization::at_start};
-  std::string_view
-      kind{};  ///< The kind is the label of ZeroInitialization::with_each_type in waybill_route_failures_total.
+  /// If it is set, the counter is also added to waybill_route_failures_total, with this value of the label `kind`.
+  std::string_view kind{};
 };
 
 constexpr std::string_view kDeliveredCounterName = "events_delivered_total";
@@ -90,6 +91,7 @@ std::string format_number(double value) {
 
 }  // namespace
 
+// Makes the metric the one that sample() adds to, and creates it if the page does not have it yet.
 MetricsPage& MetricsPage::metric(std::string_view name, Type type, std::string_view help, Combine merge_policy) {
   for (current_family_index_ = 0; current_family_index_ < families_.size(); ++current_family_index_)
     if (families_[current_family_index_].name == name) return *this;
@@ -173,6 +175,8 @@ void Metrics::observe(std::string_view name, const Labels& labels, std::span<con
   }
 }
 
+// The page adds up samples with equal labels. So a 0 can be written first and the real count after it, and leaving out
+// the label event_type sums over all types, as route_failures_total and the histograms do.
 void Metrics::write(MetricsPage& page) const {
   const std::lock_guard lock(mutex_);
   const auto delivered = counters_.find(kDeliveredCounterName);

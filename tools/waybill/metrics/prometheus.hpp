@@ -52,8 +52,8 @@ class MetricsPage {
  private:
   std::vector<Family> families_;
   std::size_t current_family_index_{0};  ///< The metric at this position takes the next sample.
-  std::map<std::string, std::size_t>
-      sample_index_by_series_;  ///< The map finds a series, by its text, among its metric's samples.
+  /// Maps a series, written as `name{labels}`, to its index in its metric's samples.
+  std::map<std::string, std::size_t> sample_index_by_series_;
 };
 
 /// A counter with one label, whose values are known in advance. Thread-safe.

@@ -1,4 +1,6 @@
-// Writes the Prometheus metrics of relays, routes and sources.
+// Writes the Prometheus metrics of relays, routes and sources. They have two origins: `own` is the live status of the
+// relay in this process, if there is one, and `figures` is the last background count of the store, or null before the
+// first. Where both know a route or a source, the live status is used.
 
 #include "metrics/service_metrics.hpp"
 
@@ -19,6 +21,8 @@ void write_sample_for_each(MetricsPage& page, const std::vector<Status>& all, st
   for (const Status& one : all) page.sample(static_cast<double>(std::invoke(value_of, one)), {{label, one.name}});
 }
 
+/// Describes the routes as relays have saved them in the store, for a process that runs none itself. A pause with
+/// `down_since` is one that Waybill has made after a long outage, so that route counts as down and as auto-paused.
 std::vector<RouteStatus> stored_routes(const Figures& figures) {
   std::vector<RouteStatus> routes;
   for (const RouteState& route : figures.routes) {

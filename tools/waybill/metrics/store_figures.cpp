@@ -27,11 +27,12 @@ using Json = nlohmann::json;
 constexpr std::chrono::minutes kFiguresSaveInterval{1};
 constexpr std::chrono::minutes kFindingsRefreshInterval{1};
 constexpr std::chrono::seconds kMaxPauseAfterSlowOutlier{10};
+/// Pause for 20 times as long as the refresh took, but from 2 to 30 seconds.
 constexpr Pacing kSubscriptionRefreshPacing{20, std::chrono::seconds{2}, std::chrono::seconds{30}};
 constexpr Duration kPostponedRecheckInterval = std::chrono::milliseconds{250};
 constexpr Duration kMaxWaitForFreshCount = std::chrono::seconds{1};
 
-/// JSON with the last counts, by `serve`.
+/// The metadata entry in which `serve` saves its last counts as JSON, so that the next process can answer at once.
 constexpr Note<Json> kFiguresNote{"figures", [](std::string_view text) { return Json::parse(text, nullptr, false); },
                                   [](const Json& note) { return note.dump(); }};
 
@@ -119,12 +120,16 @@ StoreFigures::StoreFigures(OpenRepository open, StoreFile file, LogSink log, Mem
       get_service_status_(std::move(own)),
       persistence_(memory),
       on_figures_saved_(std::move(keep)) {
-  (void)typical_count_time_.add(Duration{0});  // The first count may wait for a lock too.
+  // The typical time is the shortest of the last three. Starting with 0 keeps a first count that is slow only because
+  // it waited for a lock from causing a long pause.
+  (void)typical_count_time_.add(Duration{0});
   counting_task_.start(
       [this](bool /*woken*/) { return should_postpone_count() ? kPostponedRecheckInterval : refresh_and_schedule(); });
 }
 
-// A large store is counted minutes apart, but whether a subscription is down costs little to read at any size.
+// Refreshes the figures, and returns the pause until the next call. Full counts of a large store are minutes apart, but
+// whether a subscription is down costs little to read at any size. So a store with subscriptions gets more frequent
+// calls, which between two full counts reuse the last counts and renew the rest.
 Duration StoreFigures::refresh_and_schedule() {
   const auto has_subscriptions = [this] {
     const auto figures = last_count();
@@ -145,6 +150,8 @@ Duration StoreFigures::refresh_and_schedule() {
   return std::min(pause, kSubscriptionRefreshPacing.pause_after(counts ? Duration{0} : took));
 }
 
+/// Returns a hundred times `took`, from 1 second to 10 minutes. A count of under a second may be slow only because the
+/// server is far or busy, so its pause is also limited to a second for every 2,000 rows, or 10 seconds if that is more.
 Duration pause_after_count(Duration took, std::uint64_t rows) {
   constexpr std::uint64_t kRowsPerSecond = 2000;
   constexpr std::uint64_t kMaxPauseSeconds = 600;
@@ -154,6 +161,8 @@ Duration pause_after_count(Duration took, std::uint64_t rows) {
   return Pacing{100, std::chrono::seconds{1}, longest}.pause_after(took);
 }
 
+// Returns whether to skip this turn. While the relay is idle and has slowed its polling, the store is counted less
+// often too, unless somebody has called latest() or the last count has failed.
 bool StoreFigures::should_postpone_count() {
   const IdlePace pace = service_status().pace;
   const Duration now = steady_time();
@@ -257,6 +266,8 @@ void StoreFigures::save_figures_if_due() {
   }
 }
 
+// Asks for a count and, if counts are being postponed, waits up to a second for it. If there has been no count at all,
+// it waits up to `patience` more, and may return null.
 std::shared_ptr<const Figures> StoreFigures::latest(Duration patience) const {
   std::unique_lock lock(mutex_);
   is_count_requested_ = true;
@@ -301,6 +312,8 @@ void StoreFigures::write_sqlite_file_metrics(MetricsPage& page) const {
                 "(none with synchronous=normal).")
         .sample(static_cast<double>(file_.syncs()));
   const auto figures = last_count();
+  // Returns the limit in force. The store's own rule counts if this process has set no limit (`own` is 0), or if the
+  // rule overrides what a process asks for.
   const auto limit = [&](std::string_view name, std::uint64_t own) {
     const bool is_ruled =
         figures && figures->health.rules.find(name) != nullptr && (own == 0 || figures->health.rules.binds(name));

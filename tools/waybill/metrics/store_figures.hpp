@@ -92,7 +92,8 @@ class StoreFigures {
   std::unique_ptr<IEventRepository> store_;
   Timestamp last_saved_at_{};
   TypicalCost typical_count_time_;
-  Duration counted_at_{0};     ///< The last look began at this steady time.
+  /// The last refresh, whether a full count or not, began at this steady time.
+  Duration counted_at_{0};
   Duration next_count_at_{0};  ///< The next count is due at this steady time.
   std::vector<Finding> findings_;
   std::chrono::steady_clock::time_point next_findings_at_{};
@@ -108,7 +109,8 @@ class StoreFigures {
 };
 
 /// Returns the pause after a count of so many rows: a hundred times as long as it took, and 10 minutes at most. A count
-/// may take up to a second only because the server is far or busy. Then few rows keep the pause as short as 10 seconds.
+/// of under a second may be slow only because the server is far or busy, so with few rows its pause is at most 10
+/// seconds.
 [[nodiscard]] Duration pause_after_count(Duration took, std::uint64_t rows = 0);
 
 /// Writes this process's memory, open files, processor time and written bytes, under Prometheus' usual names.

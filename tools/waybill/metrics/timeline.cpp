@@ -1,4 +1,6 @@
-// Derives the dashboard's activity for each minute from the differences between successive counts of the store.
+// Derives the dashboard's activity for each minute from the differences between successive counts of the store. It
+// keeps the first count ("sample") of each minute, and the latest one. A period's activity is the difference between
+// the samples at its two ends.
 
 #include "metrics/timeline.hpp"
 
@@ -24,6 +26,8 @@ std::uint64_t accepted(const Stats& stats) {
          stats.purged + stats.dropped + (stats.salvages ? stats.salvages->lost : 0);
 }
 
+// The store has no total of delivered events, because its counts of archived and purged ones include cancelled events.
+// So `delivered` is a running sum: the growth of all finished events, less the new cancellations.
 void ActivityTimeline::add(Timestamp time, const Stats& stats) {
   const auto count = [](std::uint64_t number) { return static_cast<std::int64_t>(number); };
   Sample sample{time, count(accepted(stats))};
@@ -44,6 +48,7 @@ void ActivityTimeline::add(Timestamp time, const Stats& stats) {
     samples_by_minute_.pop_front();
 }
 
+// Returns the first sample at or after `time`, or the latest one if there is none.
 const ActivityTimeline::Sample& ActivityTimeline::at(Timestamp time) const {
   const auto found = std::lower_bound(samples_by_minute_.begin(), samples_by_minute_.end(), time,
                                       [](const Sample& sample, Timestamp wanted) { return sample.time < wanted; });
@@ -66,6 +71,8 @@ std::vector<Activity> ActivityTimeline::last(minutes step, std::size_t count) co
   return activity;
 }
 
+// Returns the samples to save: those within kMinuteResolutionWindow, the first of each hour before that, and as the
+// last row `latest_`. A row holds the fields of a Sample in order, and restore() reads them back by position.
 std::vector<ActivityTimeline::Row> ActivityTimeline::rows() const {
   std::vector<Row> rows;
   const auto add = [&rows](const Sample& sample) {

@@ -10,8 +10,8 @@ namespace waybill::server {
 namespace {
 
 constexpr std::array<std::string_view, 5> kHttpStatusClasses{"1xx", "2xx", "3xx", "4xx", "5xx"};
-constexpr std::array<std::string_view, 3> kAppendResultLabels{"inserted", "duplicate",
-                                                              "conflict"};  // See AppendStatus.
+/// The labels are indexed by AppendStatus.
+constexpr std::array<std::string_view, 3> kAppendResultLabels{"inserted", "duplicate", "conflict"};
 constexpr std::chrono::seconds kAppendErrorLifetime{30};
 
 class CountingStore final : public ForwardingRepository {

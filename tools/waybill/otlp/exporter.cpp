@@ -28,6 +28,8 @@ std::size_t Exporter::free_queue_capacity() const {
   return settings_.max_queued_spans - queue_.size();
 }
 
+// Queues the spans that fit. `sampled` also counts the spans that the caller has not made because the queue had no
+// room, so that they count as dropped too.
 void Exporter::add(std::vector<Span> spans, std::size_t sampled) {
   const std::lock_guard lock(mutex_);
   const std::size_t before = queue_.size();
@@ -54,6 +56,7 @@ void Exporter::stop() {
 void Exporter::run() {
   try {
     send_until_stopped();
+    // After stop(), flush the queue until the deadline, but give up at the first request that would need a retry.
     while (unsent_span_count() > 0 && !is_past_stop_deadline()) {
       send_spans();
       if (spans_in_request_ > 0) break;
@@ -85,6 +88,8 @@ bool Exporter::wait_until(Clock::time_point time) {
   return !stop_deadline_;
 }
 
+// Sends one batch, and returns when the next is due. After a failure that allows a retry, the request stays in
+// `pending_request_body_` and `spans_in_request_` stays above 0. The same request is then sent again, after a backoff.
 Exporter::Clock::time_point Exporter::send_spans() {
   if (!trace_collector_ || unsent_span_count() == 0) return Clock::now() + settings_.span_batch_delay;
   if (spans_in_request_ == 0) {

@@ -29,7 +29,8 @@ Json attributes_of(const Pairs& pairs) {
   return list;
 }
 
-/// `signal` is Spans or Metrics, `member` the list of them with its key.
+/// Wraps spans or metrics in OTLP's envelope of one resource and one scope. `signal` is "Spans" or "Metrics", and
+/// `member` is the finished JSON member, such as `"spans":[…]`.
 std::string export_request_json(const std::string& signal, const StringMap& resource, const std::string& member) {
   return R"({"resource)" + signal + R"(":[{"resource":{"attributes":)" + to_valid_utf8_json(attributes_of(resource)) +
          R"(},"scope)" + signal + R"(":[{"scope":{"name":"waybill"},)" + member + "}]}]}";
@@ -111,7 +112,9 @@ Json number_points(const MetricsPage::Family& family, TimeRange period) {
   return points;
 }
 
-/// A bucket of Prometheus includes those below it; one of OTLP does not, and the last has no bound.
+/// Converts Prometheus histograms to OTLP data points. The samples of each come as `_bucket`s, then `_sum`, and last
+/// `_count`, which completes the point. A bucket of Prometheus includes those below it; one of OTLP does not, and the
+/// last has no bound.
 Json histogram_points(const MetricsPage::Family& family, TimeRange period) {
   Json points = Json::array();
   Json point = Json::object();
@@ -172,6 +175,8 @@ std::string metrics_message(const StringMap& resource, const MetricsPage& page, 
   return export_request_json("Metrics", resource, R"("metrics":)" + to_valid_utf8_json(metrics));
 }
 
+/// A collector may answer 2xx and yet reject part of a request. Returns the answer's `partialSuccess` object if it
+/// counts anything as rejected, and otherwise an empty text.
 std::string partial_failure(std::string_view answer) {
   constexpr std::size_t kMaxJsonFields = 16;
   for (const auto& [name, part] : json_fields(answer, kMaxJsonFields))

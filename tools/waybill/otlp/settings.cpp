@@ -99,7 +99,9 @@ std::string collector_url(const std::string& text, std::string_view path, const 
   return base.append(path).append(text, query);
 }
 
-/// Returns an empty text if the environment has no valid URL for this signal.
+/// Returns an empty text if the environment has no valid URL for this signal. As the OpenTelemetry specification says,
+/// `path` is added to the general endpoint but not to a signal's own. The protocol is read only to warn of an
+/// unsupported one, since the requests are always JSON.
 std::string url_in_environment(const std::string& signal, std::string_view path, VariableWarnings& faults) try {
   const std::string name = exporter_variable(signal, "ENDPOINT");
   if (env_value(name).empty()) return {};
@@ -110,6 +112,8 @@ std::string url_in_environment(const std::string& signal, std::string_view path,
   return {};
 }
 
+/// Returns where to send a signal ("TRACES" or "METRICS"), or nullopt if it is turned off or has no URL. `flag` is the
+/// value of --otlp: the collector's URL, or `env` to take that from the environment.
 std::optional<CollectorEndpoint> collector_endpoint_of(const std::string& signal, std::string_view path,
                                                        const std::string& flag, VariableWarnings& faults) {
   if (env_choice("OTEL_SDK_DISABLED", "true|false", faults) == "true" ||

@@ -24,7 +24,8 @@ std::optional<std::uint64_t> read_hex(std::string_view digits) {
   return value;
 }
 
-/// Such a trace counts as sampled, as in the header that the HTTP transport makes of it.
+/// Reads a bare trace id of 32 hexadecimal digits. It has no flags, and counts as sampled, as it does in the
+/// traceparent header that the HTTP transport makes of it.
 std::optional<TraceContext> read_trace_id(std::string_view text) {
   if (text.size() != 32) return std::nullopt;
   const auto trace_id_high = read_hex(text.substr(0, 16));
@@ -70,6 +71,8 @@ std::uint64_t splitmix64(std::uint64_t value) {
 
 }  // namespace
 
+/// Uses the event's traceparent header, or else its trace_id. An event with neither gets a trace id that is hashed from
+/// its row's id and its event number, so that every process arrives at the same one.
 TraceContext trace_context_of(const EventContent& event, std::int64_t id) {
   std::optional<TraceContext> context;
   if (event.event_headers) context = context_in_headers(*event.event_headers);

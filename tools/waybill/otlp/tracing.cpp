@@ -22,7 +22,8 @@ namespace {
 /// A row that was written by SQL, and a transport's reason, need not keep to any limit.
 std::string truncated_attribute(std::string_view text) { return std::string{whole_characters(text.substr(0, 1000))}; }
 
-/// One call of a store or a transport, from its beginning. Thread-confined.
+/// Times one call of a store or a transport, and makes a span for each of its sampled events. Construct it before the
+/// call. Afterwards call end(), then span_for() with each event, and then submit(). Thread-confined.
 class TracedCall {
  public:
   TracedCall(Exporter& exporter, Operation operation) : exporter_(exporter), operation_(operation) {}
@@ -165,7 +166,9 @@ class TracedTransport final : public ITransport {
   }
 
  private:
-  /// Each delivery is a call of its own.
+  /// Traces a transport that keeps several deliveries in flight. It stands between that sender and the relay's window,
+  /// from which the sender takes events, and times each delivery from begin_next() or begin_follower() to end(). A
+  /// delivery that is put back or abandoned gets no span.
   class Sender final : public ForwardingSender {
    public:
     Sender(ISender& inner, const TracedTransport& transport) : ForwardingSender(inner), transport_(transport) {}

@@ -12,7 +12,7 @@
 namespace waybill::bench {
 namespace {
 
-/// A relay with the preset marks so many rows at a time, and maintenance deletes as many.
+/// A relay with the production preset marks this many rows as delivered at a time, and maintenance deletes as many.
 constexpr std::uint64_t kRowsPerStep = 1000;
 
 /// The samples have nothing that would need escaping.
@@ -31,7 +31,8 @@ std::string insert_sql_for(std::span<const NewEvent> events) {
   return sql;
 }
 
-/// Reads the columns of the next rows behind the id `last`, which it moves on. Returns the condition that selects them.
+/// Reads the columns of the next kRowsPerStep rows after the id `last`, and advances `last` to the final one. The id
+/// must be the first column. Returns a WHERE clause that selects the same rows.
 std::string read_next_rows(const DatabaseServer::Session& sql, const std::string& columns, std::string& last) {
   const std::string behind = " WHERE id > " + last;
   const auto rows = sql("SELECT " + columns + " FROM biz_outbox_event" + behind + " ORDER BY id LIMIT " +
@@ -43,6 +44,8 @@ std::string read_next_rows(const DatabaseServer::Session& sql, const std::string
 
 }  // namespace
 
+/// Returns the events per second. One connection inserts rows, reads them as a relay would, and marks them as succeeded
+/// (status 2). Meanwhile a second one deletes as many of the table's oldest rows.
 double run_plain_sql_baseline(const DatabaseServer& server, const DatabaseServer::File& file, EventGenerator& samples,
                               std::uint64_t events) {
   const std::uint64_t steps = events / kRowsPerStep;

@@ -47,6 +47,8 @@ class MysqlServer final : public DatabaseServer {
     return std::make_unique<NaiveMysqlLoop>(url_of(file));
   }
 
+  /// Waits for InnoDB to flush after a bulk load: until the dirty pages fall by fewer than 100 in two seconds, but for
+  /// about a minute at most.
   void rest(const File& file) const override {
     MysqlClient client(url_of(file));
     const auto dirty_pages = [&] {
@@ -62,6 +64,8 @@ class MysqlServer final : public DatabaseServer {
     }
   }
 
+  /// Returns the server's CPU time so far, or nullopt unless it runs on this host and its pid file leads to its
+  /// process.
   [[nodiscard]] std::optional<double> cpu_seconds_after_flush(const File& file) const override {
     const MysqlClient::Row server = admin_connection().query("SELECT @@hostname, @@pid_file").front();
     std::array<char, 256> host{};

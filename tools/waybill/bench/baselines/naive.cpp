@@ -52,7 +52,9 @@ INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?16)
 )sql";
 
-// The order by next_retry_time, id is that of the index, so the inner SELECT stops after ?4 entries.
+// ?1 is the owner, ?2 the end of the lease, ?3 the present time and ?4 the batch size. claim_sql() replaces %ORDERED%
+// by kFirstOfAggregateCondition or by nothing. publish_status is 0 for pending, 1 for in progress, 2 for succeeded and
+// 4 for cancelled. The order by next_retry_time, id is that of the index, so the inner SELECT stops after ?4 entries.
 constexpr const char* kClaimSql = R"sql(
 UPDATE biz_outbox_event
 SET publish_status = 1, locked_by = ?1, lock_until = ?2, last_publish_time = ?3, update_time = ?3, version = version + 1
@@ -91,6 +93,7 @@ void bind(sqlite3_stmt* statement, int index, const std::optional<std::string>& 
   if (text) bench::bind(statement, index, std::string_view(*text));
 }
 
+/// Reads a row of kClaimSql. The two lists of fields follow the order of its RETURNING clause.
 NaiveEvent read_row(sqlite3_stmt* row) {
   NaiveEvent event;
   int column = 0;

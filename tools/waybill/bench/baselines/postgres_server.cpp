@@ -14,6 +14,7 @@
 namespace waybill::bench {
 namespace {
 
+/// The baseline's table `plain` has Waybill's columns, but only the indexes that a hand-written outbox usually has.
 constexpr const char* kCreatePlainTable =
     "CREATE TABLE plain (LIKE biz_outbox_event INCLUDING DEFAULTS INCLUDING IDENTITY, PRIMARY KEY (id), "
     "UNIQUE (event_no)); CREATE INDEX ON plain (id) WHERE publish_status = 0; "
@@ -118,17 +119,21 @@ class PostgresServer final : public DatabaseServer {
     return std::make_unique<NaivePostgresLoop>(url_of(file));
   }
 
-  /// Autovacuum would do this at a moment of its own choosing. VACUUM can't share a transaction with SET LOCAL.
+  /// Vacuums the table after a bulk load, which autovacuum would otherwise do in the middle of a measurement. The URL
+  /// loses its schema, because PostgresClient would then prepend SET LOCAL, and VACUUM can't share a transaction.
   void rest(const File& file) const override {
     Url url = url_;
     std::erase_if(url.query, [](const auto& option) { return option.first == "schema"; });
     PostgresClient(url).run("VACUUM " + database_name_of(file) + ".biz_outbox_event");
   }
 
+  /// Returns the CPU time of all the server's processes, or nullopt if they are not on this machine. It finds them
+  /// through this connection's backend, whose parent (`fields[1]`) is the postmaster.
   [[nodiscard]] std::optional<double> cpu_seconds_after_flush(const File& file) const override {
     PostgresClient client(url_);
     const PostgresClient::Row own = client.query("SELECT pg_backend_pid(), inet_client_port()").front();
-    // The number may be that of another process here. The server's own shows this connection's port in its title.
+    // If the server runs elsewhere, its pid may belong to an unrelated process here. The real backend shows this
+    // connection's client port in its process title, or [local] for a Unix socket.
     const std::string title = first_line("/proc/" + own[0] + "/cmdline");
     const std::string peer = own[1].empty() ? "[local]" : "(" + own[1] + ")";
     const std::vector<std::string> fields = proc_stat_fields(own[0]);

@@ -70,7 +70,8 @@ double seconds_of_delivery(IEventRepository& store, std::size_t count) {
   return std::chrono::duration<double>(last - first).count();
 }
 
-/// Two workers share the window, so that one sends while the other writes to the store.
+/// Runs `waybill relay --drain` on a backlog of `count` events. `window` is the number of messages that may be
+/// unconfirmed at once. Two workers split it, so that one sends while the other writes to the store.
 ProgramRun relay_to_broker(Context& context, const Url& url, std::size_t window, std::size_t count) {
   const std::size_t workers = std::min<std::size_t>(window, 2);
   const std::filesystem::path file = store_with_backlog(context, count);
@@ -86,12 +87,13 @@ ProgramRun relay_to_broker(Context& context, const Url& url, std::size_t window,
   return run;
 }
 
+/// Reports the relay's rate with `window` unconfirmed messages, against the slower of the bare client and `store_rate`.
 /// Returns the relay's peak memory in MB.
 double measure_in_flight_limit(Context& context, const Url& url, std::size_t window, double store_rate) {
   const std::string title = std::string{brokers::broker_of(url).name} + ", " + std::to_string(window) + " in flight";
   context.progress(title);
   const Url bare_url = with_in_flight_limit(url, window);
-  // This run also warms up the broker.
+  // A short run warms up the broker and estimates the rate, so that each measured run takes a second or two.
   const double guess = std::min(store_rate, bare_client_rate(bare_url, window == 1 ? 300 : 5000));
   const auto count = static_cast<std::size_t>(std::clamp(guess * (context.options.quick ? 1 : 2), 200.0, 100'000.0));
   std::vector<double> bare;

@@ -149,6 +149,7 @@ ClaimTimes time_baseline_ordered_claims(Context& context) {
   return times;
 }
 
+/// The first claim starts without a saved cursor, so it is reported apart, and the median is of the later ones.
 Measurement ordered_claim_measurement(const ClaimTimes& ours, const ClaimTimes& naive) {
   const std::vector<double> after(ours.milliseconds.begin() + (ours.milliseconds.empty() ? 0 : 1),
                                   ours.milliseconds.end());

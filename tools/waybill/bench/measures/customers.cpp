@@ -23,7 +23,7 @@ namespace {
 constexpr std::size_t kBaselineCustomerCount = 30;
 constexpr std::size_t kPurgeBatchSize = 1000;
 
-/// Of each 20 customers that may be in trouble, two are slow, one hangs and one is gone.
+/// In a run with faults, of every 20 customers two are slow, one hangs and one refuses connections.
 enum class WebhookBehavior : std::uint8_t { healthy, slow, hanging, refuses_connections };
 WebhookBehavior behavior_with_faults(std::size_t number) {
   const std::size_t place = number % 20;
@@ -49,7 +49,8 @@ class CustomerFixture {
     const MemberMatch tenant = MemberMatch::parse("headers.tenant=" + customer_name(0));
     static_cast<void>(Subscriptions(*store_).add(
         {.name = customer_name(0), .wants = {.members = {tenant}}, .to = url_of(0), .max_age = max_age}));
-    // add() reads all definitions, so the others are copies of this one's row.
+    // Each add() reads all existing definitions, which is too slow for thousands. So the other subscriptions are
+    // inserted directly, as copies of the first one's row with the tenant and the URL replaced.
     ISubscriptionTables& tables = *store_->subscription_tables();
     tables.write([&] {
       const std::string first = tables.rows().front().definition;
@@ -144,7 +145,8 @@ struct CustomerCosts {
   std::vector<double> statements, cpu_us, purge_us, threads, connections, megabytes;
 };
 
-/// Delivers and purges a backlog. The relay's start is part of the cost.
+/// Delivers and purges a backlog of `events` for `count` customers, and adds a round to `costs`. The relay reaches the
+/// database without TLS through a proxy that counts statements and connections. Its start is part of the cost.
 void deliver_backlog(Context& context, std::size_t count, std::size_t events, CustomerCosts& costs) {
   CustomerFixture customers(context, count, false, std::chrono::days{7});
   for (std::size_t done = 0; done < events; done += kPurgeBatchSize) customers.append(kPurgeBatchSize);
@@ -187,7 +189,9 @@ void deliver_backlog(Context& context, std::size_t count, std::size_t events, Cu
   costs.purge_us.push_back(per_event(1e6 * seconds_since(begun)));
 }
 
-/// `written` has the monotonic_ns() of each event's write. The first event only showed that the relay runs.
+/// Reports the time from writing an event to its arrival, for healthy webhooks. `written` has the monotonic_ns() of
+/// each event's write. Event 0 is left out, as it only showed that the relay runs. An event that has not arrived counts
+/// with its wait so far.
 Measurement report_delays(const CustomerFixture& customers, const std::vector<std::int64_t>& written,
                           std::size_t purged) {
   std::vector<double> delays;
@@ -273,6 +277,7 @@ void measure_customer_webhooks(Context& context) {
     context.add({"customers", std::to_string(many) + " customers: " + title, unit, median(of_many.*cost), goal})
         .set_baseline_cost(median(of_few.*cost), std::to_string(kBaselineCustomerCount) + " customers");
   };
+  // A goal of at_least(1 / 1.5) means that many customers may cost at most 1.5 times as much as few.
   add("statements", "/event", &CustomerCosts::statements, at_least(1 / 1.5));
   add("the relay's CPU", "us/event", &CustomerCosts::cpu_us, at_least(1 / 1.5));
   add("purging", "us/event", &CustomerCosts::purge_us, at_least(1 / 1.5));

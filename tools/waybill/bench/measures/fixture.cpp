@@ -12,7 +12,9 @@
 namespace waybill::bench {
 namespace {
 
-// ?1 and ?2 are the first and last number, ?3 the time, ?4 the blocked aggregates. The payload is as in samples.cpp.
+// Inserts a row for each number x from ?1 to ?2. ?3 is a time in microseconds, ?4 the number of blocked aggregates, and
+// ?5 the padding of the payload, which has the same form as in samples.cpp. insert_sql() replaces %AGGREGATE% by an
+// expression for aggregate_id, and %STATE% by the result of status_columns_sql().
 constexpr const char* kFillTableSql = R"sql(
 INSERT INTO biz_outbox_event (event_no, aggregate_type, aggregate_id, event_type, event_source, publish_channel,
     topic, event_payload, publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason,
@@ -25,7 +27,9 @@ SELECT printf('EVT%017d', x), 'ORDER', %AGGREGATE%, 'ORDER_CREATED', 'order-serv
 FROM n
 )sql";
 
-/// SQL for publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason, version.
+/// Returns SQL for publish_status, retry_count, next_retry_time, last_publish_time, published_time, fail_reason and
+/// version. The statuses are 0 for pending, 2 for succeeded and 3 for failed. A `future` row is due a day after ?3:
+/// even ones are scheduled events, and odd ones wait for a retry.
 const char* status_columns_sql(RowKind kind) {
   switch (kind) {
     case RowKind::finished:
@@ -48,6 +52,7 @@ std::string replace_placeholder(std::string text, const std::string& mark, const
 
 std::string insert_sql(RowKind kind) {
   const bool blocked = kind == RowKind::followers || kind == RowKind::blocking_dead;
+  // The multiplicative hash scatters consecutive rows over 100,000 aggregates.
   const char* aggregate =
       blocked ? "printf('blocked-%d', x % ?4)" : "printf('order-%d', x * 2654435761 % 4294967296 % 100000)";
   return replace_placeholder(replace_placeholder(kFillTableSql, "%AGGREGATE%", aggregate), "%STATE%",
@@ -96,6 +101,8 @@ void fill(const std::filesystem::path& file, const FixtureRows& rows) {
   sync_file(file);
 }
 
+/// Returns a store for Waybill and one for the baseline, both with the same finished rows. They are built on first use
+/// and kept for the whole run. Dead, future and pending rows are added the first time that a caller asks for them.
 const ComparedStoreFiles& stores_with_history(Context& context, bool has_unfinished_rows) {
   const WorkloadSizes& sizes = context.sizes;
   constexpr std::uint64_t kBytesPerRow = 1000;  // The size includes index entries, both WALs and a margin.

@@ -26,8 +26,9 @@ struct ContentionResult {
   double written_per_second{0};
 };
 
-/// Runs a relay beside a process that appends without pause. `open_relay` returns a function that does one step, stores
-/// the milliseconds of its claim in its argument, and returns the number of claimed events.
+/// Runs a relay beside a process that appends without pause, numbering its events from `first`. `open_relay` returns a
+/// function that does one step, stores the milliseconds of its claim in its argument, and returns the number of claimed
+/// events.
 ContentionResult run_against_writer(int seconds, const std::function<std::unique_ptr<OutboxLoop>()>& open_writer,
                                     const std::function<std::function<std::size_t(double&)>()>& open_relay,
                                     std::uint64_t first) {

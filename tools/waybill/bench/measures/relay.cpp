@@ -71,6 +71,7 @@ void measure_relay(Context& context) {
 
   const double rate = static_cast<double>(events) / run.seconds;
   Measurement& line = context.add({"relay", "relay --overlap to a file", "events/s", rate, at_least(0.9)});
+  // The harmonic mean is the rate over both baseline runs together, since they have the same number of events.
   line.other = 2 / (1 / before + 1 / after);
   line.baseline_label = "the store's own claim and settle rate, before and after";
   line.ratio = MedianAndRange{rate / *line.other, rate / std::max(before, after), rate / std::min(before, after)};
@@ -79,6 +80,7 @@ void measure_relay(Context& context) {
                                          run.cpu_seconds * 1e6 / static_cast<double>(events));
   line.details = {{"own_rate_before", before}, {"own_rate_after", after}, {"cpu_seconds", run.cpu_seconds}};
 
+  // `written` was counted over a quarter of the events.
   const double bytes = 4 * static_cast<double>(written) / static_cast<double>(events);
   context.add({"relay", "bytes that claim and settle write", "B/event", bytes, below(1200)});
   context.add({"relay", "its peak memory (RSS)", "MB", static_cast<double>(run.peak_rss_bytes) / 1e6, below(64)});

@@ -19,7 +19,8 @@ constexpr std::size_t kDaysUntilPurge = 14;
 constexpr std::size_t kCleanupsPerDay = 4;
 constexpr Duration kCleanupInterval = std::chrono::hours{24 / kCleanupsPerDay};
 
-/// The clock keeps running between its jumps, because the janitor times its steps.
+/// The system clock plus one kCleanupInterval for each advance(). It keeps running between those jumps, because the
+/// cleaner times its own steps.
 class FastForwardClock final : public IClock {
  public:
   [[nodiscard]] Timestamp now() const override {
@@ -41,7 +42,8 @@ void write_and_deliver(WaybillLoop& loop, EventGenerator& samples, std::size_t e
   loop.finish();
 }
 
-/// Takes the write lock every millisecond of a pass and writes nothing, so that all of its time is waiting.
+/// Runs one pass of the cleaner, and meanwhile measures every millisecond how long a writer waits for the write lock.
+/// The writer's compare-and-set expects a text that the note never has, so it takes the lock but writes nothing.
 void time_lock_waits_during_cleanup(RetentionCleaner& cleaner, IEventRepository& writer,
                                     std::vector<double>& waits_ms) {
   auto pass = std::async(std::launch::async, [&] { return cleaner.pass(); });
@@ -85,7 +87,7 @@ void measure_retention(Context& context) {
   // The extra half pass keeps the run's real duration from moving an event across a limit.
   const Retention retention{std::chrono::days{kDaysInOutbox} + kCleanupInterval / 2,
                             std::chrono::days{kDaysUntilPurge} + kCleanupInterval / 2};
-  // The janitor's pauses are cut short. That saves most of the time, and shortens none of the measured waits.
+  // The cleaner's pauses are cut short. That saves most of the time, and shortens none of the measured waits.
   RetentionCleaner cleaner(*kept, {retention, "bench", kCleanupInterval}, [](Duration) {
     std::this_thread::sleep_for(std::chrono::microseconds{200});
     return !interrupted();

@@ -109,6 +109,8 @@ double rate_with_shared_partitions(Context& context, std::size_t relays, Duratio
   return static_cast<double>(events) * 1e9 / static_cast<double>(last - start);
 }
 
+/// Compares four relays that share the partitions with one relay, when a delivery takes `each`. With slow deliveries
+/// the four get eight times the backlog, so that their start is a small part of their time.
 void compare_partitions(Context& context, Duration each, std::uint64_t backlog, double goal) {
   std::vector<double> one;
   std::vector<double> four;
@@ -168,6 +170,7 @@ void measure_server_claim(Context& context) {
   const std::uint64_t pending = context.options.quick ? 10'000 : 100'000;
   const ScratchDatabase database(context, "crowd");
   context.progress("writing " + std::to_string(sizes.finished + pending) + " rows");
+  // The last field is publish_status and retry_count: first succeeded rows, then pending ones.
   database.fill({1, sizes.finished, "CONCAT('order-', n % 100000)", "2, 0"});
   database.fill({1 + sizes.finished, pending, "CONCAT('order-', n % 100000)", "0, 0"});
   const auto repository = database.open();
@@ -198,6 +201,8 @@ void measure_server_ordered(Context& context) {
   const std::uint64_t followers = sizes.blocked * sizes.followers;
   context.progress("writing " + std::to_string(sizes.blocked + followers + sizes.unblocked_events) + " rows");
   const std::string blocked = "CONCAT('blocked-', n % " + std::to_string(sizes.blocked) + ")";
+  // First a dead event for each blocked aggregate (status 3, five attempts), then the pending events that wait behind
+  // those, and last the pending events of other aggregates, which are the only ones that can be delivered.
   database.fill({1, sizes.blocked, blocked, "3, 5"});
   database.fill({1 + sizes.blocked, followers, blocked, "0, 0"});
   database.fill({1 + sizes.blocked + followers, sizes.unblocked_events, "CONCAT('order-', n % 10000)", "0, 0"});
@@ -223,6 +228,9 @@ void measure_server_partitions(Context& context) {
 
 namespace {
 
+/// Runs four producers, three or four relays and an archiver side by side, and reports how many deadlocks the server
+/// has counted meanwhile. The relays fail every 20th event, so that there are retries too. With `partitions`, each of
+/// four relays claims from its own 16 of the 64 partitions.
 void count_deadlocks(Context& context, bool partitions) {
   const std::size_t relays = partitions ? 4 : 3;
   const auto length = std::chrono::seconds(context.options.quick ? 20 : 600);
@@ -233,6 +241,7 @@ void count_deadlocks(Context& context, bool partitions) {
   std::atomic<std::uint64_t> settled{0};
   std::vector<std::unique_ptr<IEventRepository>> stores;
   std::vector<std::future<std::string>> workers;
+  // Connections 0 to 3 are the producers', 4 to 7 the relays', and 8 is the archiver's.
   for (int i = 0; i < 9; ++i) stores.push_back(database.open());
   for (std::uint64_t producer = 0; producer < 4; ++producer)
     workers.push_back(repeat_until(

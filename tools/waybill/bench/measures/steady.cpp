@@ -1,6 +1,11 @@
 // The benchmark `steady` measures the rate that a store with a preset can sustain, and how much purging slows an
 // application's commits. The table has a long history, and events are written, delivered, counted and purged at once.
 // The old rows are written in slices of different ages, so that each pass of maintenance can purge exactly one slice.
+//
+// Each round has three phases:
+// 1. Purge a slice under full load. The sustained rate is the lower of the rates of purging and of delivering.
+// 2. Purge another slice while events come at half that rate, and time single commits.
+// 3. Time commits at the same rate and for as long, but without purging.
 
 #include <atomic>
 #include <future>
@@ -23,10 +28,12 @@ namespace {
 
 constexpr double kUnlimitedRate = 1e9;
 
-/// Each pass purges one slice of the history, and slice 0 goes last. They lie further apart than any two time zones.
+/// Each pass purges one slice of the history, the oldest first and slice 0 last. The slices are two days apart, so that
+/// no difference between time zones can move a row into another slice.
 std::chrono::days age_of_history_slice(unsigned slice) { return std::chrono::days{9 + 2 * slice}; }
 
-/// Repeats work on a thread of its own. The work returns the seconds until its next turn.
+/// Repeats work on a thread of its own. The work returns the seconds until its next turn. Destroying the promise
+/// `stop_signal_` makes its future ready, which ends the loop.
 class RepeatingTask {
  public:
   explicit RepeatingTask(std::function<double()> work)
@@ -74,7 +81,8 @@ class SteadyLoad {
     relay_.start();
   }
 
-  /// Writes up to `rate` events a second for as long as `work` takes, and until `least` events are written.
+  /// Writes up to `rate` events a second for as long as `work` takes, and until `least` events are written. Meanwhile
+  /// one thread times a single-event commit every 5 ms, and another counts the store as the metrics do.
   SteadyPhase beside(double rate, const std::function<void()>& work, std::uint64_t least = 0) {
     SteadyPhase phase;
     const std::uint64_t waiting_before = backlog_depth();
@@ -82,6 +90,8 @@ class SteadyLoad {
     std::atomic<std::uint64_t> written = 0;
     std::uint64_t allowed = 0;
     RepeatingTask producing([&] {
+      // The producer keeps the backlog to about `max_backlog_`. It measures the backlog again only when it has used up
+      // the room that it found last time.
       if (written >= allowed) allowed = written + max_backlog_ - std::min(max_backlog_, backlog_depth());
       if (written >= allowed) return 0.02;
       producer_.append(batch_samples_.many(kClaimBatchSize));
@@ -121,7 +131,8 @@ class SteadyLoad {
   }
   std::uint64_t backlog_depth() { return producer_.repository().backlog().depth(); }
 
-  // On SQLite, an application's own connection waits for the lock in another way than Waybill's do.
+  // Commits one event as an application would. On SQLite that takes a plain connection, because it waits for the write
+  // lock by SQLite's busy timeout, unlike Waybill's own connections.
   void commit_one() {
     const NewEvent event = single_commit_samples_.one();
     if (sqlite_connection_ == nullptr) return single_event_writer_.append({&event, 1});
@@ -241,8 +252,9 @@ void measure_steady_state(Context& context) {
     for (unsigned round = 1; round <= context.rounds; ++round) {
       context.progress("steady: round " + std::to_string(round));
       purge_slice(store, slice, 0);  // Maintenance has seen the history, as in any store in use.
-      // In a steady state as many events come as go, and so it is in the bare loop. If the round ended with the purge,
-      // a quicker purge would take a larger share of the machine, and lower the result.
+      // The phase goes on until as many events have been written as purged, as in a steady state and in the plain SQL
+      // baseline. If it ended with the purge, a quicker purge would take a larger share of the machine, and lower the
+      // result.
       const SteadyPhase full = load.beside(kUnlimitedRate, purge, rows_per_slice);
       if (full.delivered == 0) throw std::runtime_error("no event was delivered during a pass of maintenance");
       rounds.purged.push_back(static_cast<double>(rows_per_slice) / full.seconds);

@@ -75,6 +75,7 @@ class SubscriptionClaimTimer {
  public:
   SubscriptionClaimTimer(Context& context, std::size_t subscriptions, std::uint64_t events)
       : context_(context), file_(subscribed_store(context, subscriptions, true, events)) {
+    // A step with room for no deliveries only queues new events for their subscriptions.
     while (relay_.step(0).result.more) check_interrupt();
   }
   ~SubscriptionClaimTimer() { context_.store.remove(file_); }

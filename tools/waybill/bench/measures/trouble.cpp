@@ -43,7 +43,9 @@ class FaultyWebhook {
 
   [[nodiscard]] std::string url() const { return "http://127.0.0.1:" + std::to_string(server_.port()) + "/"; }
 
-  /// Call it just before the event is written.
+  /// Call it just before the event is written. It starts the clock of an event that is to be measured, and begins or
+  /// ends the outage. During the outage it restarts the clocks of all waiting events, so that their delays count from
+  /// its end.
   void expect_event(std::size_t number) {
     const std::lock_guard lock(mutex_);
     const auto now = std::chrono::steady_clock::now();

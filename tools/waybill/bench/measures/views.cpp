@@ -48,9 +48,11 @@ BacklogStore make_backlog(Context& context, std::uint64_t rows) {
   context.progress("views: writing " + std::to_string(rows) + " pending rows");
   const File file = context.new_store("views");
   BacklogStore backlog{file, context.store.url_of(file), {}};
+  // Draining the empty store saves its ordered route there, which the monitoring commands then report on.
   (void)seconds_of_command(context, backlog, {"relay", "--to", "stdout:", "--order", "aggregate", "--drain"});
   if (const DatabaseServer* server = context.store.server()) {
-    // Aggregates in the order of their index are written fastest.
+    // Each aggregate has 40 consecutive pending rows. The ids are zero-padded, because rows that come in the order of
+    // the aggregates' index are written fastest.
     server->fill(file, {1, rows, "LPAD(CONCAT(n - n % 40), 12, '0')", "0, 0"});
     server->rest(file);
   } else {

@@ -15,10 +15,10 @@ constexpr std::size_t kMaxWakeupSamples = 2000;
 struct WakeState {
   std::atomic<bool> ready{false};
   std::atomic<std::size_t> claimed_event_count{0};
-  std::array<std::atomic<std::int64_t>, kMaxWakeupSamples>
-      woken_at_ns{};  ///< The end of the wait before each event's claim.
-  std::array<std::atomic<std::int64_t>, kMaxWakeupSamples>
-      claimed_at_ns{};  ///< The end of that claim, including its commit.
+  /// The end of the wait before each event's claim.
+  std::array<std::atomic<std::int64_t>, kMaxWakeupSamples> woken_at_ns{};
+  /// The end of that claim, including its commit.
+  std::array<std::atomic<std::int64_t>, kMaxWakeupSamples> claimed_at_ns{};
 };
 
 /// Runs the waiting process, which does what RelayRunner does, with a transport that accepts everything.

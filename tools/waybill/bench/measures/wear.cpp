@@ -18,7 +18,9 @@
 namespace waybill::bench {
 namespace {
 
-/// A SQLite VFS that counts the syncs of files opened while it lives. Use one at a time, on one thread.
+/// A SQLite VFS that counts the syncs of files opened while it lives. It registers itself as the default VFS, opens
+/// files with the real one, and gives each a copy of its method table in which xSync also counts. Use one at a time, on
+/// one thread.
 class SyncCounter {
  public:
   SyncCounter() {

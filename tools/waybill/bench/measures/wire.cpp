@@ -19,7 +19,8 @@ namespace {
 
 constexpr std::size_t kSensorReadingCount = 10'000;
 
-/// Looks at the connections after each batch or advance(), because the relay closes them when it ends.
+/// Makes the meter read the kernel's byte counts of the TCP connections after each batch or advance(). They can't be
+/// read once at the end, because the relay closes its connections when it ends.
 class MeteredTransport final : public ITransport {
  public:
   MeteredTransport(std::unique_ptr<ITransport> inner, TcpMeter& meter) : inner_(std::move(inner)), meter_(meter) {}
@@ -67,7 +68,8 @@ std::vector<NewEvent> sensor_readings(std::size_t count) {
   return readings;
 }
 
-/// Relays readings from a new store. The origin is the random one that a store gets by default.
+/// Relays `count` readings from a new store to `url`, and returns the TCP traffic that this took. The store keeps the
+/// random origin (its identifier as a sender) that it gets by default.
 TcpTraffic traffic_to(Context& context, const Url& url, std::size_t count) {
   context.progress("wire: " + url.redacted());
   const std::filesystem::path file = context.new_store("wire");
@@ -106,7 +108,8 @@ void report_bytes_on_wire(Context& context, const WireCase& one, const TcpTraffi
 }
 
 #ifdef WAYBILL_WITH_SERVE
-/// Each run has a server with an empty store, whose answers would grow if another sender had used the numbers.
+/// Relays the readings to a new `waybill serve` with an empty store. A server that already had events with these
+/// numbers would give longer answers.
 TcpTraffic traffic_to_serve(Context& context, const std::string& options, std::size_t count) {
   const std::filesystem::path file = context.new_store("wire-centre");
   TcpTraffic traffic;
