@@ -27,15 +27,16 @@ namespace {
 
 constexpr std::size_t kThreadStackBytes = 512U << 10U;
 
-/// Each batch takes memory and gives it back. By default glibc hands it to the kernel every time, which was a quarter
-/// of a relay's CPU time; now it keeps up to so much.
+/// Lets glibc keep up to 8 MiB of freed memory. Each batch of events allocates and frees about the same amount, and
+/// with the default threshold, returning that to the kernel every time takes a quarter of a relay's CPU time.
 void keep_memory_between_batches() {
 #ifdef __GLIBC__
   mallopt(M_TRIM_THRESHOLD, 8 << 20);
 #endif
 }
 
-/// The stack of each thread. The usual 8 MiB count in full against `ulimit -d` and without overcommit, used or not.
+/// Sets the stack size of all later threads. The usual 8 MiB count in full, used or not, against `ulimit -d` and on a
+/// system without overcommit.
 [[maybe_unused]] void use_small_stacks() {
   pthread_attr_t attributes;
   if (::pthread_attr_init(&attributes) != 0) return;
@@ -44,8 +45,12 @@ void keep_memory_between_batches() {
 }
 
 #if defined(WAYBILL_SMALL) && defined(__GLIBC__)
-/// Returns start and length of each private, read-only mapping whose pages are all as in its file. Relocations, a
-/// debugger's breakpoints and an unpacker's output are anonymous pages, which would be lost.
+/// Returns start and length of each private, read-only mapping whose pages are all as in its file. Such pages can be
+/// dropped, since the kernel reads them in again on demand. Relocations, a debugger's breakpoints and an unpacker's
+/// output are anonymous pages, which would be lost.
+///
+/// In /proc/self/smaps a mapping begins with a line like `55d0-55e0 r-xp ... /usr/bin/waybill`. Among the lines that
+/// follow are `Anonymous:` and then `Swap:`, which must both be 0 kB.
 std::vector<std::pair<void*, std::size_t>> unchanged_file_mappings() {
   std::vector<std::pair<void*, std::size_t>> found;
   std::ifstream mappings("/proc/self/smaps");
@@ -65,7 +70,9 @@ std::vector<std::pair<void*, std::size_t>> unchanged_file_mappings() {
   return found;
 }
 
-/// Releases memory once, when the process has come to rest after its start or after work.
+/// Shrinks the resident size of an idle process, by trimming the heap and dropping the unchanged pages of the program
+/// and its libraries. release_if_idle() is called once per kInterval. It releases memory after an interval with little
+/// CPU time, if the interval before was busy or page faults show that the process has grown.
 class IdleMemoryReleaser {
  public:
   static constexpr timespec kInterval{10, 0};
@@ -76,7 +83,7 @@ class IdleMemoryReleaser {
     const auto time = std::chrono::seconds{usage.ru_utime.tv_sec + usage.ru_stime.tv_sec} +
                       std::chrono::microseconds{usage.ru_utime.tv_usec + usage.ru_stime.tv_usec};
     const bool is_busy = time - std::exchange(last_cpu_time_, time) > kMaxIdleCpuTime;
-    // The faults that follow a release bring back what resting itself needs.
+    // Page faults right after a release are no growth: they only bring back the pages that an idle process uses.
     const bool has_grown =
         usage.ru_minflt - std::exchange(last_page_faults_, usage.ru_minflt) > kMaxIdlePageFaults && !has_released_;
     has_released_ = !is_busy && (has_grown || was_busy_);

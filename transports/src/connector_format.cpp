@@ -22,14 +22,17 @@ using brokers::Message;
 
 /// What a connector's converters make of a row.
 struct DebeziumRecordFormat {
-  std::string_view converters;
-  std::string_view mode{};  ///< It is empty if Waybill can't write such records.
-  std::string_view key{};
+  std::string_view converters;  ///< Their description, for messages.
+  std::string_view mode{};      ///< It is empty if Waybill can't write such records.
+  std::string_view key{};       ///< The value that the URL's option `key` needs, or empty for its default.
 };
 
 constexpr DebeziumRecordFormat kStringConverterFormat{"StringConverter", "debezium"};
 constexpr const char* kFormatsDocReference = " (docs/reference/other-outboxes.md)";
 
+/// Infers the converters from a record's first bytes. JsonConverter puts quotes around a string, StringConverter does
+/// not, and a key from an integer column has none with either. A payload is "expanded" if the router has parsed it into
+/// a structure. A leading zero byte is the mark of a schema registry's format, such as Avro.
 DebeziumRecordFormat detect_record_format(const Message& record, bool has_integer_key) {
   const auto has_schema = [](const std::string& text) {
     return text.starts_with('\0') ||
@@ -46,7 +49,8 @@ DebeziumRecordFormat detect_record_format(const Message& record, bool has_intege
   return {"StringConverter for keys and JsonConverter for values"};
 }
 
-/// Returns the router's latest record of each topic.
+/// Returns the latest record of Debezium's outbox router in each topic that matches the glob. Such a record has a body
+/// and the header `id`. One with `ce_id` is a CloudEvent, which the router does not write.
 std::map<std::string, Message> latest_debezium_records([[maybe_unused]] Url url,
                                                        [[maybe_unused]] const std::string& glob) {
   std::map<std::string, Message> latest;
@@ -85,6 +89,7 @@ void add_header_findings(const std::map<std::string, Message>& records, std::vec
                       "(docs/reference/existing-tables.md)"});
 }
 
+/// Says whether Waybill can write `form`, the format of the first topic. It is an error if another topic's differs.
 Finding format_finding(const std::map<std::string, Message>& records, const DebeziumRecordFormat& form,
                        bool has_integer_key) {
   std::string seen = "topic '" + records.begin()->first + "' has records as of " + std::string{form.converters};
@@ -107,6 +112,7 @@ ConnectorFormat survey_connector_format(std::string_view text, bool has_integer_
   ConnectorFormat format{std::string{text}};
   Url url = Url::parse(text);
   if (url.scheme != "kafka" || url.path.empty()) return format;
+  // If the topic comes from each event, look in the topics that the router uses by default.
   const std::string glob = url.path == "/{topic}" ? "outbox.event.*" : brokers::glob_of_address(url.path.substr(1));
   std::map<std::string, Message> records;
   std::string unseen = "no record of the connector can be read in " + glob;

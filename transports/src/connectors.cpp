@@ -1,5 +1,8 @@
 // Builds the Connectors through which a RelayService opens routes and subscriptions, and adds the URL options that a
 // store's rules imply.
+//
+// Connectors is a struct of functions, which keeps the core library from depending on the transports. Rules are the
+// settings that are kept in the store, and a preset is a named set of them.
 
 #include "waybill/transports/connectors.hpp"
 
@@ -24,7 +27,8 @@ std::string subscription_url(const Subscription& subscription) {
   return subscription.is_webhook() ? with_4xx_retried(subscription.to) : subscription.to;
 }
 
-// Lingering makes record batches large, and adds no wait, because the producer flushes what it has handed over.
+// Lets the Kafka producer have several events of an aggregate in flight, unless the URL says otherwise. linger.ms makes
+// record batches large. It adds no wait, because the producer flushes what it has handed over.
 std::string with_kafka_pipelining(const std::string& text) {
   Url url = Url::parse(text);
   if (url.option("pipeline") == nullptr) url.query.emplace_back("pipeline", "yes");
@@ -36,7 +40,8 @@ std::string with_kafka_pipelining(const std::string& text) {
 std::string url_by_rules(const std::string& url, const StoreRules& rules) {
   const bool is_web = url.starts_with("http:") || url.starts_with("https:");
   if (is_web && rules.value("retry_on") == "4xx") return with_4xx_retried(url);
-  // This is no rule of its own, so that the stores whose preset an earlier release has set lose no events either.
+  // With any preset, Redis's replicas must confirm an event too. This depends on the preset and not on a rule of its
+  // own, so that it also protects stores whose saved rules don't mention it.
   if (url.starts_with("redis") && !rules.value("preset").empty()) return brokers::with_redis_replicas_all(url);
   return url.starts_with("kafka:") && rules.value("pipeline") == "yes" ? with_kafka_pipelining(url) : url;
 }
@@ -80,7 +85,8 @@ Connectors connectors_of(TransportRegistry transports, [[maybe_unused]] const Al
 std::unique_ptr<ITransport> open_subscription(const TransportRegistry& transports, const Subscription& subscription,
                                               Timestamp now, const AllowedDestinations& allowed, OpenContext context) {
   context.sign_secrets = subscription.secrets(now);
-  // ZeroMQ would replay from the store what routes have delivered; other transports only ask for its origin.
+  // Given the store, a ZeroMQ publisher would replay the events that routes have delivered, which are not this
+  // subscription's. Other transports use the store only to read its origin.
   if (subscription.to.starts_with("zmq+")) context.open_store = nullptr;
   const std::string url = subscription_url(subscription);
   return subscription.configured ? transports.open(url, context)

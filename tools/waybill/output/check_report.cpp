@@ -1,4 +1,8 @@
 // Formats the health verdict as the output of a monitoring plug-in (one line with performance data), or as JSON.
+//
+// The verdict is a list of measures. Each is either a figure with thresholds, such as the backlog, or all problems of
+// one kind. With `hides_details`, for a page that anybody may fetch, error texts, event numbers and advice are left
+// out.
 
 #include "output/check_report.hpp"
 
@@ -19,6 +23,8 @@ std::string nagios_state_name(HealthLevel level) {
   return kNames[static_cast<std::size_t>(level)];
 }
 
+/// Returns `NAME=VALUE[s];WARN;CRIT;MIN`, as in `backlog=12;1000;;0`. A threshold of 0 is switched off, and stays
+/// empty.
 std::string nagios_performance_data(const HealthMeasure& one) {
   const auto limit = [](std::uint64_t threshold) { return threshold == 0 ? std::string{} : std::to_string(threshold); };
   return one.name + "=" + std::to_string(one.value) + (one.is_in_seconds ? "s;" : ";") + limit(one.warn) + ";" +
@@ -30,7 +36,8 @@ std::string title_of(const Problem& problem) {
   return (problem.destination->is_subscription ? "subscription " : "") + problem.destination->name;
 }
 
-/// Explains only the worst problem of a kind, because a plug-in's line is short.
+/// Returns a measure's part of the line. Because that line is short, only the worst of its problems gets detail and
+/// advice, and the others are just named.
 std::string check_measure_text(const HealthMeasure& measure, bool hides_details, const Session& session) {
   std::string text = hides_details && measure.is_private ? measure.name : measure.text;
   if (measure.worst) {

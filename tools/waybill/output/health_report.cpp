@@ -1,4 +1,7 @@
 // Formats a store's health, its problems and the advice for them, for `waybill stats` and the HTTP API.
+//
+// A JSON member is written as {name, value}, or as {name, value, condition} if it is left out unless the condition
+// holds. A "cure" is the advice that cure_for() has for a problem or for a destination's error.
 
 #include "output/health_report.hpp"
 
@@ -55,7 +58,9 @@ ordered_json route_health_json(const DestinationHealth& route) {
 }
 
 std::string advice_for(const Problem& problem, const Session& session) {
-  // No command reaches a store in the memory of another process, so the advice ends with the clause before the first.
+  // The advice is a list of clauses separated by "; ", some of which quote a `waybill` command. No command can reach a
+  // store in another process's memory. For such a store each command is spelled as a NUL, and the advice is then cut
+  // off before the first clause that has one.
   const std::string no_command(1, '\0');
   std::string cure = cure_for(problem, [&](std::string_view verb) {
     const bool is_in_memory =
@@ -115,6 +120,7 @@ ordered_json problems_json(const std::vector<Problem>& problems) {
 }
 
 void add_reasons(const std::vector<Explanation>& reasons, std::string& event_json) {
+  // The event is a serialized JSON object, so the member goes in before its closing brace.
   if (reasons.empty()) return;
   event_json.insert(event_json.size() - 1, R"(,"reasons":)" + json_text(problems_json(reasons)));
 }
@@ -123,7 +129,9 @@ std::uint64_t backlog_of(const StoreCounts& counts) {
   const Stats& stats = counts.stats;
   const std::uint64_t rows =
       stats.of(Status::pending) + stats.of(Status::in_progress) + stats.of(Status::failed) - stats.dead;
-  // Delivery records do not tell which of their events pass a filter.
+  // `unwritten` events were delivered in write-once mode, but their rows still say pending, so `rows` is too high. They
+  // can't be subtracted, because `stats` may be narrowed by a filter and they are counted for the whole store. The
+  // whole store's backlog, which leaves them out, serves as an upper bound instead.
   return counts.unwritten == 0 ? rows : std::min(rows, counts.backlog.depth());
 }
 

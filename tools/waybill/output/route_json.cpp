@@ -1,4 +1,8 @@
 // Builds the JSON objects for relays, pauses and groups of failures that `--json` and the HTTP API return.
+//
+// A JSON member is written as {name, value}, or as {name, value, condition} if it is left out unless the condition
+// holds. The add_...() functions take an event that is serialized already, and insert a member before its closing
+// brace.
 
 #include "output/route_json.hpp"
 
@@ -94,6 +98,8 @@ void add_found_deliveries(const FoundEvents& found, const Event& event, std::str
     event_json.insert(event_json.size() - 1, R"(,"dead_for":)" + json_text(names->second));
 }
 
+// A handover counts, by state, the deliveries of an event that the route `subscriptions:` has passed on to
+// subscriptions. That route sends nothing itself, so the event's own status does not tell whether it has arrived.
 void add_handover(const Event& event, const waybill::Handover& handover, std::string& event_json) {
   const ordered_json object = json_object({{"state", event.archived ? "archived" : handover.state()},
                                            {"delivered", handover.delivered},

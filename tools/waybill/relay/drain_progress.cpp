@@ -20,6 +20,8 @@ void clear_progress() noexcept { std::fputs("\r\x1b[K", stderr); }
 
 }  // namespace
 
+// Progress is shown only for a single store without sources, and only if standard error is a terminal that the line
+// would not share with JSON, debug output or the events of a `stdout:` route.
 bool DrainProgress::can_be_shown(const Session& session, const ServiceOptions& options) {
   const CommonOptions& common = session.common;
   const ServedStore& store = options.stores.front();

@@ -1,4 +1,7 @@
 // Implements `waybill relay --check`, which opens stores and destinations as a start would, but changes nothing.
+//
+// The same trial run also validates the settings before a relay with several stores starts. Each store has a Session of
+// its own, in which `common.served_as` is the store's name if it is one of the configuration's [[store]] sections.
 
 #include "relay/relay_check.hpp"
 
@@ -28,8 +31,11 @@ void check_each_store(std::span<const Session> stores, const std::function<void(
   }
 }
 
+// Builds the RelayService that a start would build, and lets it open every destination. It uses trial transports, which
+// read the same files and throw the same errors as the real ones, but only tell `would_listen` where they would listen.
+//
 // The workers get a store in memory, because beside a running relay the database may have no room for all their
-// connections. So do the transports, unless `is_read` says that they may read the real one.
+// connections. So do the transports, unless `is_read` says that they may read the real store.
 void dry_run_open_destinations(const RelayArguments& arguments, std::span<const Session> stores,
                                const WouldListen& would_listen, const std::function<bool(const Session&)>& is_read,
                                const LogSink& log) {
@@ -71,6 +77,8 @@ void check_relay(const Session& session, const RelayArguments& arguments, std::s
           (void)open({store.connector(OpenMode::read_only), store.log()});
       with_tables.push_back(&store);
     } catch (const StorageError& error) {
+      // A relay starts even if some of its [[store]]s are unreachable, so that is only a warning here. It becomes an
+      // error below if it is true of all of them, or with --drain.
       if (store.common.served_as.empty()) throw;
       store.log()(LogLevel::warning, error.what());
       ++away;

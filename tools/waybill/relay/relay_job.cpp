@@ -1,5 +1,8 @@
 // Runs a RelayService for the verbs `relay`, `work` and `consume`: it builds the options, connects to the stores, and
 // keeps the service running until a signal ends it.
+//
+// The command has one Session, and store_sessions() derives one from it for each [[store]] of the configuration
+// (`common.listed`). Those are the `stores` here, in the same order as ServiceOptions::stores.
 
 #include "relay/relay_job.hpp"
 
@@ -89,8 +92,9 @@ void warn_if_partitions_on_device(const Session& store, const RelayArguments& ar
                 "without it");
 }
 
-// A worker has half a dozen files open, a store twice that besides, ZeroMQ and subscriptions some for each peer, and
-// many systems begin with a limit of 1024.
+// Raises the soft limit on open files, which is 1024 on many systems, to an estimate of what the relay needs: 20 for
+// each store, 10 for each worker or source, and a reserve (`besides`). ZeroMQ and subscriptions need descriptors for
+// each peer, whose number is not known yet, so with those the reserve is large.
 void raise_open_file_limit(const RelayArguments& arguments, const ServiceOptions& options) {
   rlim_t besides = arguments.allowed_destination_globs.empty() ? 80 : 65536;
   rlim_t wanted = 0;
@@ -119,7 +123,7 @@ class StoreConnector {
     lock.unlock();
     return store_.open(OpenMode::read_write);
   }
-  /// Makes the next connection now.
+  /// Connects now, so that an error shows at once, and keeps the connection for the next connect().
   void connect_early() { early_connection_ = connect(); }
 
  private:
@@ -129,7 +133,8 @@ class StoreConnector {
   std::unique_ptr<IEventRepository> early_connection_;
 };
 
-/// Returns the exit status, or ends the process where a destructor would wait for work that hangs.
+/// Runs the service until it has drained or a signal stops it, and returns the exit status. If a delivery or a store
+/// hangs, it ends the process instead, because the service's destructor would wait for them.
 int run_until_signal(RelayService& service, const RelayArguments& arguments, const MonitoredService& watched,
                      const Session& session, Observer& observer, Daemon& daemon) {
   RelayMonitoringScope watch{watched, arguments, observer};
@@ -195,7 +200,8 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
 #endif
   const std::unique_ptr<Observer> observer = session.observer();
   std::vector<Session> stores = store_sessions(session);
-  // For other verbs the name means the outbox, so advice must spell out the URL of the messages.
+  // Advice normally names a [[store]] by its name. To the commands in that advice the name would mean the outbox table,
+  // not the table of jobs, so for `work` it has to spell out the URL.
   if (arguments.verb == "work")
     for (Session& store : stores) store.common.listed_as.clear();
   std::shared_ptr<StoreConnector> last;
@@ -224,7 +230,9 @@ int run_relay(const RelayArguments& arguments, const Session& session) {
     options.log = DrainProgress::log_that_clears_progress(options.log);
   install_telemetry(options, arguments, *observer);
   auto service = std::make_unique<RelayService>(options, service_connectors(arguments, session.transports));
-  // Both come before the Daemon, while Ctrl-C still ends the wait for a database.
+  // A single store is connected to now (`last` is its connector). Of several stores some may be unreachable, so only
+  // their settings are validated. Both happen before the Daemon takes over the signals, while Ctrl-C still ends the
+  // wait for a database.
   session.common.listed.empty() ? last->connect_early() : validate_relay_settings(arguments, stores);
   Daemon daemon{session.log()};
   const int status = run_until_signal(*service, arguments, {*service, options, stores}, session, *observer, daemon);

@@ -33,6 +33,7 @@ RelayMonitor::RelayMonitor(const MonitoredService& watched, const RelayArguments
     : monitored_(watched),
       endpoints_({[this](MetricsPage& page) { write(page); }, {}}, access_to_metrics(arguments.listen)) {
   using server::StoreFigures;
+  // Each StoreFigures counts its store periodically on its own thread, so that reading the metrics runs no query.
   for (const Session& store : watched.stores)
     figures_.push_back(std::make_unique<StoreFigures>(
         [&store] { return store.open(OpenMode::read_only); }, store_file(store.store_url()), store.log(),

@@ -47,9 +47,10 @@ void RelayMonitoringScope::end() {
   export_guard_.reset();
 }
 
-// The watchdog is fed while the workers of any store move, because a restart is no cure for one store that hangs, and
-// would hold up the others. A wait and a delivery may take as long as they were allowed to, whatever the manager's
-// limit is.
+// Notifies systemd's watchdog three times per `limit`, as long as the workers of any store make progress. One store is
+// enough, because a restart is no cure for a store that hangs, and would hold up the others. Workers count as stuck
+// only after `limit` plus the time that a step may rightly take: the poll interval, the lease and the longest timeout
+// of a route.
 void RelayMonitoringScope::feed_watchdog(Duration limit) {
   const ServiceOptions& options = monitored_.options;
   Duration timeout{0};
@@ -76,6 +77,7 @@ void RelayMonitoringScope::write([[maybe_unused]] server::MetricsPage& page) con
 #endif
 }
 
+// Adds one store's metrics (`own`) to the page, with the label store="NAME" if the store has a name.
 void merge_store_metrics(server::MetricsPage& page, const server::MetricsPage& own, const std::string& name) {
   for (server::MetricsPage::Family family : own.families()) {
     // Syncs are counted for the process, so a sum over stores would have them many times.

@@ -85,7 +85,9 @@ int report_relay(const Session& session, const RelayArguments& arguments, std::s
     if (!session.common.listed.empty()) session.tell(summary_line(report, "a store"));
   }
   const RunSummary& summary = report.summary;
-  // For handlers, a type that nobody handles would count as down, but only in a drain that lasts a second.
+  // The transport `service` exists only with `relay --handlers`, which delivers to functions of the parent process.
+  // Such a drain fails if an event has failed, and not if a destination is down. An event type without a handler counts
+  // as down after a second, so the exit status would otherwise depend on how long the drain took.
   const bool drains_for_service = arguments.drain && session.transports.knows("service");
   std::string problem;
   if (!summary.finished.empty())

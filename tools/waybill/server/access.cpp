@@ -70,6 +70,8 @@ std::string_view bearer_token(std::string_view header) {
   return header.substr(header.find_first_not_of(' ', kScheme.size()));
 }
 
+/// Splits a line of the token file at blanks, up to a word that begins with `#`. A list of roles stays one word even if
+/// it has blanks after its commas.
 std::vector<std::string> words_before_comment(const std::string& line) {
   std::istringstream stream(line);
   std::vector<std::string> words;
@@ -82,6 +84,7 @@ std::vector<std::string> words_before_comment(const std::string& line) {
 
 }  // namespace
 
+// Every role except `ingest` includes `read`.
 bool Caller::may(Role needed) const noexcept {
   return roles.contains(needed) || (needed == Role::read && roles.size() > roles.count(Role::ingest));
 }

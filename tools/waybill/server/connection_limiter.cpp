@@ -1,5 +1,9 @@
-// Enforces the HTTP server's timeouts and its limit on connections. When all slots are taken and a client waits, it
-// closes the connection that eviction.hpp chooses.
+// Enforces the HTTP server's timeouts and its limit on connections. Each open connection has a slot, in which the
+// server notes its phase (reading headers, reading a body, idle, and so on) and its progress.
+//
+// A thread of the limiter checks the slots periodically. It ends connections that have been in one phase for too long.
+// When all slots are taken and clients wait in the kernel's accept queue, it also evicts the slow connections that
+// next_to_evict() chooses. It only calls shutdown() on a socket; libmicrohttpd notices that and closes the connection.
 
 #include "server/connection_limiter.hpp"
 
@@ -45,6 +49,8 @@ ConnectionLimiter::~ConnectionLimiter() {
 ConnectionSlot& ConnectionLimiter::admit(int socket) {
   const std::lock_guard lock{mutex_};
   const SteadyTime now = SteadyTime::clock::now();
+  // While there is a queue, the time that a client has spent in it counts towards its grace period. The queue is first
+  // in, first out, so none of those still waiting has connected before this one.
   const SteadyTime connected = oldest_queued_at_ ? now - time_in_accept_queue(socket) : now;
   if (oldest_queued_at_) oldest_queued_at_ = connected;
   ConnectionSlot& slot = slots_.emplace_back(socket, peer_address_of(socket), connected, now);
@@ -85,7 +91,8 @@ void ConnectionLimiter::enforce_limits_loop() {
   }
 }
 
-// These limits apply however busily a client sends. The library closes connections that are silent for `idle`.
+// Limits how long a connection may stay in a phase in which the client is to send, however busily it trickles bytes.
+// Connections that are silent for `options_.idle` are closed by libmicrohttpd itself.
 void ConnectionLimiter::close_overdue_connections(SteadyTime now) {
   for (ConnectionSlot& slot : slots_) {
     Duration limit = options_.idle + options_.longest;
@@ -101,17 +108,19 @@ void ConnectionLimiter::close_overdue_connections(SteadyTime now) {
 void ConnectionLimiter::evict_for_waiting_clients(std::size_t waiting, SteadyTime now) {
   const auto stays = [](const ConnectionSlot& slot) { return slot.phase != ConnectionPhase::closing; };
   const auto staying = static_cast<std::size_t>(std::count_if(slots_.begin(), slots_.end(), stays));
-  // Only a part is evicted at a time, so that the largest group still stands out from the others.
+  // `wanted` is the number of slots needed, and each round tries to free one. Only about a quarter of the slots are
+  // freed at a time, so that the largest group of connections, from which the victims are chosen, still stands out.
   for (std::size_t wanted = staying + std::min<std::size_t>(waiting, 1 + capacity_ / 4); wanted > capacity_; --wanted) {
     ConnectionSlot* slot = next_to_evict(slots_, now);
     if (slot == nullptr) return;
-    // While responses go out they will free slots, so a client that only pauses need not lose a request.
+    // Closing an idle connection can lose a request that is on its way. While responses go out, that is not needed yet:
+    // once the queue is long they carry `Connection: close`, and so free their slots.
     if (slot->phase == ConnectionPhase::idle && now - last_response_at_ < kLongAcceptQueueWait &&
         now - slot->phase_started_at < kIdleTimeBeforeEviction)
       return;
     if (slot->phase != ConnectionPhase::sending_response && has_unread_bytes(slot->socket)) {
-      slot->progress_credit_until =
-          std::max(slot->progress_credit_until, now);  // The server is behind, not the client.
+      // The client has sent bytes that the server has not read yet, so it is not the one that is slow.
+      slot->progress_credit_until = std::max(slot->progress_credit_until, now);
       continue;
     }
     shut_down(*slot);

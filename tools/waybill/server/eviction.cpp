@@ -1,4 +1,11 @@
 // Chooses which connection a full HTTP server closes, so that slow clients (slowloris) can't lock others out.
+//
+// The choice narrows in three steps: the phase that most connections are in, the client address with most connections
+// in that phase, and the slowest of those. So a flood displaces its own kind. Two times of a connection decide:
+// - `progress_credit_until` begins at the start of the phase and moves forward with each byte that is transferred. The
+//   connection with the earliest one is the slowest.
+// - `grace_until` is the time by which a prompt client is done. If the chosen connection has not reached it, none is
+//   closed.
 
 #include "server/eviction.hpp"
 
@@ -17,12 +24,14 @@ using std::chrono::milliseconds;
 constexpr milliseconds kEvictionGrace{250};
 /// Closing an idle connection can lose a request that is on its way, so responses get the first chance to close one.
 constexpr milliseconds kIdleEvictionGrace = kLongAcceptQueueWait + kEvictionGrace;
-constexpr milliseconds kMinTimeBeforeEviction{
-    10};  // The shortest stay is for a client that used up its grace in the queue.
+/// Every connection gets at least this long, even if it has used up its grace period in the accept queue.
+constexpr milliseconds kMinTimeBeforeEviction{10};
 constexpr milliseconds kProgressCreditPerByte{50};  // 20 bytes a second count as progress.
 constexpr std::chrono::seconds kMaxProgressCredit{10};
 constexpr int kMaxCreditToAgeRatio = 8;  // A transfer's credit is at most so many times its age.
 
+/// Returns the phase from which to evict. Connections that wait for a handler are never evicted, so the result is
+/// nullopt if no other phase has more than an eighth of the connections.
 std::optional<ConnectionPhase> busiest_phase(const std::list<ConnectionSlot>& slots) {
   std::array<std::size_t, static_cast<std::size_t>(ConnectionPhase::closing) + 1> counts{};
   for (const ConnectionSlot& slot : slots) ++counts[static_cast<std::size_t>(slot.phase)];

@@ -1,5 +1,13 @@
 // The HTTP server, on libmicrohttpd. One thread does all socket I/O. A request whose answer may block is suspended and
 // answered on a worker thread, so that it holds up no other connection.
+//
+// libmicrohttpd (MHD, "the library") calls on_request() several times for each request, on the server's thread:
+// - With the headers. This creates the IncomingRequest, which lives until on_completed().
+// - With each part of the body. receive() appends it to a spool, a buffer that overflows into a temporary file.
+// - At the end of the body. begin() suspends the connection, and starts the work that will resume it.
+// - After the connection was resumed. take() fetches the response from `IncomingRequest::answer`, and sends it.
+//
+// Each step is reported to the ConnectionLimiter, which closes connections that are overdue or too slow.
 
 #include "server/http_server.hpp"
 
@@ -32,10 +40,11 @@ namespace waybill::server {
 namespace {
 
 constexpr std::size_t kMemoryPerConnection = 32 << 10;  // The memory holds the request line and the headers.
-constexpr std::size_t kMaxBodyBytesInMemory =
-    12 << 20;                                        // All connections together keep so many bytes of bodies in memory.
-constexpr std::size_t kMaxTotalBodyBytes = 1 << 30;  // One body of `max_body` is allowed on top.
-constexpr std::chrono::seconds kShutdownGrace{2};    // Responses get so long to be sent at shutdown.
+/// All connections together keep so many bytes of bodies in memory. Further bodies go to temporary files.
+constexpr std::size_t kMaxBodyBytesInMemory = 12 << 20;
+/// The limit for all bodies, in memory and in files. One body of `max_body` is allowed on top.
+constexpr std::size_t kMaxTotalBodyBytes = 1 << 30;
+constexpr std::chrono::seconds kShutdownGrace{2};  // Responses get so long to be sent at shutdown.
 
 /// The state of a request from its headers to its response.
 struct IncomingRequest {
@@ -48,9 +57,10 @@ struct IncomingRequest {
   Spool spool;  ///< Holds the request's body, and later that of a long response.
   std::size_t content_length{0};
   std::size_t received_bytes{0};
-  bool is_body_wanted{true};            ///< The handler needs the body.
-  std::optional<HttpResponse> refusal;  ///< The refusal is sent after the body, as the client might miss it earlier.
-  LateAnswer answer;                    ///< The answer is empty until the request is complete.
+  bool is_body_wanted{true};  ///< The handler needs the body.
+  /// An error found while the body arrives. It is sent after the body, since a client that still writes might miss it.
+  std::optional<HttpResponse> refusal;
+  LateAnswer answer;  ///< Returns the response once the connection is resumed. It is empty until begin().
   bool is_response_spooled{false};
 };
 
@@ -118,6 +128,7 @@ class SuspendedConnections {
   std::vector<MHD_Connection*> connections_to_resume_;
 };
 
+/// The library calls this for each piece of a long response, as the client reads it. That counts as progress.
 ssize_t read_spooled_response(void* state, std::uint64_t offset, char* into, std::size_t most) {
   auto& incoming = *static_cast<IncomingRequest*>(state);
   const auto from = static_cast<std::size_t>(offset);
@@ -295,6 +306,8 @@ MHD_Result HttpServer::Impl::on_request(void* self, MHD_Connection* connection, 
   return MHD_YES;
 }
 
+// Handles every call of on_request() but the first. `size` is that of a part of the body, or 0 at its end. Setting it
+// to 0 tells the library that the part is consumed.
 MHD_Result HttpServer::Impl::take(MHD_Connection* connection, IncomingRequest& incoming, const char* data,
                                   std::size_t& size) {
   if (incoming.answer) {
@@ -313,7 +326,8 @@ MHD_Result HttpServer::Impl::take(MHD_Connection* connection, IncomingRequest& i
 }
 
 void HttpServer::Impl::receive(IncomingRequest& incoming, std::string_view part) {
-  // Most bodies arrive in one part, and for them the call of wants_body is skipped.
+  // Ask once whether the handler needs the body, so that an unneeded one is not buffered. Most bodies arrive whole in
+  // the first part, and then there is nothing to save by asking.
   if (incoming.received_bytes == 0 && part.size() != incoming.content_length && options.wants_body)
     incoming.is_body_wanted = options.wants_body(incoming.request);
   incoming.received_bytes += part.size();
@@ -326,7 +340,12 @@ void HttpServer::Impl::receive(IncomingRequest& incoming, std::string_view part)
   limiter.enter_phase(incoming.slot, ConnectionPhase::discarding_body);
 }
 
-// The library ignores a suspended connection. Whoever resumes it, this thread sees it only after the return.
+// Suspends the connection and starts to answer its complete request. A short one is first offered to the non-blocking
+// handler `options.begin`. Otherwise the blocking handler runs on the thread pool of the request's lane, which is the
+// class of requests that `options.load` puts it in.
+//
+// `resume` may be called at once and from any thread. It is still safe to set `incoming.answer` afterwards, because the
+// library looks at the connection again only on this thread, after this function has returned.
 void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incoming) {
   limiter.enter_phase(incoming.slot, ConnectionPhase::handler);
   unsent_responses.add(1);
@@ -338,6 +357,7 @@ void HttpServer::Impl::begin(MHD_Connection* connection, IncomingRequest& incomi
     incoming.answer = options.begin(incoming.request, resume);
     if (incoming.answer) return;
   }
+  // The response is a 503 until the worker replaces it. So resuming without running the job refuses the request.
   const auto response = std::make_shared<HttpResponse>(retry_later("too many requests of this kind are waiting\n"));
   incoming.answer = [response] { return std::move(*response); };
   const Load load = options.load ? options.load(incoming.request, length) : Load{};
@@ -394,6 +414,7 @@ MHD_Result HttpServer::Impl::send(MHD_Connection* connection, IncomingRequest& i
   if (answer == nullptr) return MHD_NO;
   MHD_add_response_header(answer.get(), "Content-Type", response.content_type.c_str());
   MHD_add_response_header(answer.get(), "X-Content-Type-Options", "nosniff");
+  // While other clients queue for a connection, keep-alive is refused, so that they take turns.
   if (limiter.has_long_accept_queue()) MHD_add_response_header(answer.get(), "Connection", "close");
   for (const auto& [name, value] : response.headers) MHD_add_response_header(answer.get(), name.c_str(), value.c_str());
   return MHD_queue_response(connection, response.status, answer.get());

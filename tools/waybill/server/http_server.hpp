@@ -42,7 +42,7 @@ struct ListenAddress {
   [[nodiscard]] static ListenAddress parse(const std::string& text);
 };
 
-/// Returns the response to a request that a AsyncHandler has accepted.
+/// Returns the response to a request that an AsyncHandler has accepted.
 using LateAnswer = std::function<HttpResponse()>;
 /// Starts to answer a request without blocking. It calls `ready` once, from any thread and possibly before it returns;
 /// the server then calls the LateAnswer. To decline a request, it returns an empty one and never calls `ready`.
@@ -71,9 +71,10 @@ struct HttpServerOptions {
   Duration longest{std::chrono::seconds{150}};      ///< A body may take so long plus `idle` to arrive.
   AsyncHandler begin{};                             ///< If set, it is tried first for bodies up to kShortBody.
   std::function<void(unsigned status)> answered{};  ///< If set, it is called for each response.
-  /// Gets the headers, and returns false if the response does not depend on the body, which may then be dropped. It and
-  /// `load` must not block or throw, and may be empty.
+  /// Gets a request without its body, and returns false if the response does not depend on the body, which may then be
+  /// dropped. It runs on the server's thread, so it must not block or throw. It may be empty.
   std::function<bool(const HttpRequest&)> wants_body{};
+  /// Chooses the lane of a request and estimates its cost, under the same rules. If it is empty, all share one lane.
   std::function<Load(const HttpRequest&, std::size_t body_bytes)> load{};
 };
 

@@ -74,7 +74,7 @@ tcp_info tcp_info_of(int socket) {
 }  // namespace
 
 ListeningSocket::ListeningSocket(const ListenAddress& address) : descriptor_(listen_on(address)) {
-  // The option is inherited.
+  // Accepted connections inherit this option from the listening socket.
   ::setsockopt(descriptor_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMaxUnsentBytes, sizeof kMaxUnsentBytes);
 }
 
@@ -88,7 +88,7 @@ std::size_t accept_queue_length(int listener) {
   return std::max(1U, tcp_info_of(listener).tcpi_unacked);  // For a listener, this field is the queue's length.
 }
 
-// Nothing was sent yet, so this counts from the handshake.
+// The field is the time since data was last sent. On a socket that was just accepted, it counts from the handshake.
 Duration time_in_accept_queue(int socket) { return std::chrono::milliseconds{tcp_info_of(socket).tcpi_last_data_sent}; }
 
 std::string peer_address_of(int socket) {
@@ -105,6 +105,7 @@ bool has_unread_bytes(int socket) {
   return ::ioctl(socket, FIONREAD, &count) == 0 && count > 0;
 }
 
+// Raises the soft limit on open files so that `wanted` more can be opened, and returns how many really can.
 unsigned reserve_descriptors(unsigned wanted) {
   std::error_code without_proc;
   const auto used =

@@ -1,4 +1,8 @@
 // Buffers the body of a request or a response, in memory up to a limit and then in a temporary file.
+//
+// All spools of a server share one budget. A body of up to kAlwaysInMemoryBytes always stays in memory. A longer one
+// moves to a file when the bodies in memory would exceed `max_memory_bytes`, and is refused when all bodies together
+// exceed `max_total_bytes`. If no file can be created, it stays in memory.
 
 #include "server/spool.hpp"
 

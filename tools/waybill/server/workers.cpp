@@ -1,4 +1,8 @@
 // The thread pool on which the HTTP server runs handlers that may block.
+//
+// Each job declares how many bytes it will handle. Jobs wait in order until they are admitted, which limits both the
+// number of active jobs and the sum of their bytes. Two may always be active, so that one large job does not block all
+// others. Threads are started as they are needed, and stay until the pool is destroyed.
 
 #include "server/workers.hpp"
 

@@ -1,4 +1,7 @@
 // Moves the secrets out of the configuration that `waybill setup` writes, and into variables of an env-file.
+//
+// For example, with the prefix WAYBILL_DATABASE, `mysql://app:secret@db/shop` becomes
+// `mysql://app:${WAYBILL_DATABASE_PASSWORD}@db/shop`.
 
 #include "setup/secret_variables.hpp"
 
@@ -15,7 +18,7 @@ struct SecretRange {
   std::size_t end;
 };
 
-/// Returns them in order, and those that overlap as one.
+/// Returns the positions of the URL's secrets in order. Secrets that overlap or touch are merged into one range.
 std::vector<SecretRange> secret_ranges_in_url(std::string_view url) {
   std::vector<std::string_view> secrets = secrets_of_url(url);
   std::erase_if(secrets, [](std::string_view one) { return one.empty(); });
@@ -29,7 +32,8 @@ std::vector<SecretRange> secret_ranges_in_url(std::string_view url) {
   return places;
 }
 
-/// Names a secret by what stands around it.
+/// Returns the last part of a variable's name, judging by the URL's text before and after the secret. The value of an
+/// option is named after that option, in capitals.
 std::string kind_of_secret(std::string_view before, std::string_view after) {
   if (after.starts_with('@')) return before.ends_with(':') ? "PASSWORD" : "LOGIN";
   if (!before.ends_with('=')) return before.ends_with('/') ? "PATH" : "SECRET";
@@ -42,6 +46,7 @@ std::string kind_of_secret(std::string_view before, std::string_view after) {
 
 }  // namespace
 
+// Writes a literal `${` as `$${`, so that it is not read as a variable.
 std::string escape_variable_syntax(std::string_view text) {
   std::string plain;
   for (std::size_t at = 0; at < text.size(); ++at) plain.append(text.substr(at).starts_with("${") ? 2 : 1, text[at]);

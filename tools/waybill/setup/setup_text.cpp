@@ -38,7 +38,8 @@ std::string toml_list(const std::vector<std::string>& values, bool are_texts) {
   return values.size() == 1 ? list : "[" + list + "]";
 }
 
-/// Writes the inverse of the configuration file's reading of [table].
+/// Writes the description of an existing outbox table as the section that the configuration reader turns back into the
+/// same TableModel. Keys that have their default are left out.
 std::string table_section(const std::string& heading, const TableModel& model) {
   std::string text = "\n[" + heading + "]\n";
   const auto add = [&](const std::string& key, const std::string& value) {
@@ -72,7 +73,8 @@ std::string table_section(const std::string& heading, const TableModel& model) {
 std::string route_section(const RouteOptions& route, SecretVariables& secrets) {
   std::string url = route.url;
   std::string keys;
-  // As keys of their own these need no second escaping, so a new token can be pasted into the env-file.
+  // These two options move out of the URL into keys of the route. There they need no percent-encoding, so a new token
+  // can be pasted into the env-file as it is.
   for (const auto& [key, variable] :
        {std::pair{kQueryKey, "WAYBILL_DESTINATION_QUERY"}, {kBearerTokenKey, "WAYBILL_DESTINATION_TOKEN"}}) {
     const Url parsed = Url::parse(url);

@@ -25,9 +25,12 @@ std::filesystem::path containing_folder(const std::string& path) {
 
 bool is_absent(const std::string& path) { return ::access(path.c_str(), F_OK) != 0 && errno == ENOENT; }
 
-/// Creates the store's file empty, with the owner and mode that its folder calls for. SQLite itself would use mode 0644
-/// at most, whatever the umask, and it gives the -wal and -shm files the owner and mode of this one. Errors are
-/// ignored, because opening the store reports them.
+/// Creates the store's file empty, if its folder calls for another owner or mode than SQLite would give it:
+/// - In a folder that a group shares (setgid and group-writable, but not sticky), the group may write the file.
+/// - When root creates it in another user's folder, that user owns it.
+///
+/// SQLite itself would use mode 0644 at most, whatever the umask, and it gives the -wal and -shm files the owner and
+/// mode of this one. Errors are ignored, because opening the store reports them.
 void precreate_store_file(const std::string& path) {
   struct stat folder {};
   if (::stat(containing_folder(path).c_str(), &folder) != 0) return;
@@ -59,7 +62,8 @@ bool lacks_tables(const StorageError& error) {
 void apply_preset_to_unused_store(const Session& session) {
   Url url = session.store_url();
   const std::string preset = url.option("preset") != nullptr ? *url.option("preset") : "";
-  // This opening must not warn that the preset is missing. An order of drops may be valid only with that preset.
+  // Open without `preset`, since the store would warn that it lacks the preset that it is about to get. `drop_order`
+  // goes too, because its value may be valid only with that preset.
   if (!preset.empty())
     std::erase_if(url.query, [](const auto& one) { return one.first == "preset" || one.first == "drop_order"; });
   const auto store = session.open(url, OpenMode::read_write);
@@ -82,7 +86,7 @@ std::unique_ptr<IEventRepository> create_store(const Session& session, const Url
   const std::string path = store_file(url).path;
   if (path.empty() || !is_absent(path)) return session.open(url, OpenMode::create);
   precreate_store_file(path);
-  // An empty file of our own making is no damage.
+  // With the option `recover`, the empty file that was just created would be taken for a damaged store.
   return session.open(is_absent(path) ? url : without_recover_option(url), OpenMode::create);
 }
 
@@ -92,6 +96,7 @@ void create_missing_tables(const Session& session) {
   } catch (const StorageError& error) {
     if (!lacks_tables(error)) throw;
     const std::string path = store_file(session.store_url()).path;
+    // The file PATH-mark holds the highest event id of a SQLite store. If it is there alone, the store was lost.
     if (!path.empty() && is_absent(path) && ::access((path + "-mark").c_str(), F_OK) == 0)
       session.log()(LogLevel::error, "the store that was at '" + path +
                                          "' is gone, with its events; `waybill restore` brings a backup back");
@@ -139,7 +144,8 @@ bool check_store(const Session& session, bool create_tables) {
   if (!path.empty()) require_writable_store(path);
   try {
     (void)session.open(OpenMode::read_only);
-    // The rows of an adopted table are examined only for one who will write.
+    // An adopted table is an outbox table that Waybill did not create. Its rows are validated only when it is opened
+    // for writing. That is done without `recover`, since a check must not repair anything.
     if (adopted_table_of(session)) (void)session.open(without_recover_option(url), OpenMode::read_write);
     return true;
   } catch (const StorageError& error) {

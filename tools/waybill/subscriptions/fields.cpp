@@ -1,5 +1,10 @@
 // Reads and shows the fields of a subscription by name. Flags, the HTTP API and the configuration file all use this one
 // table, so they accept the same values and hide the same secrets.
+//
+// Four fields have no member in Subscription, and are kept as options of its destination URL `to`: `fields`,
+// `template`, `header` and `bearer_token`. A secret is shown as `***`. For a header or the token, giving `***` back
+// keeps the stored value. A "configured" subscription is one from a relay's configuration file; the store has its URL
+// without secrets.
 
 #include "subscriptions/fields.hpp"
 
@@ -162,12 +167,15 @@ std::optional<Enum> field_choice(const InputJson& value, const std::string& choi
   return choices.starts_with(word) ? first : second;
 }
 
+/// One row of the table. If `set` is nullptr, the key belongs to DeliveryPolicy, which reads and writes it. If only
+/// `get` is nullptr, the field is not stored: that is `from`, which read_subscription_start() reads.
 struct SubscriptionField {
   const char* key;
   void (*set)(const InputJson& value, Subscription& subscription);
-  OutputJson (*get)(const Subscription& subscription);  ///< The getter is nullptr for a field that is not stored.
+  OutputJson (*get)(const Subscription& subscription);
 };
 
+/// Makes the field for a list of globs. `kList` points to that member of SubscriptionFilter.
 template <auto kList>
 constexpr SubscriptionField glob_field(const char* key) {
   return {key, [](const InputJson& value, Subscription& one) { one.wants.*kList = field_list(value); },

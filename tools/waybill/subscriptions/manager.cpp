@@ -1,4 +1,8 @@
 // Adds, changes and removes subscriptions and rotates their secrets, for both the command and the HTTP API.
+//
+// A webhook's secret signs its requests. An argument of the type Secret has three meanings: unset, so that one is
+// generated where it is needed; empty, so that nothing is signed; or the secret to use. Only a generated secret is
+// returned in SaveResult::secret, to be shown once.
 
 #include "subscriptions/manager.hpp"
 
@@ -34,6 +38,7 @@ void require_address_valid_for_store(const TransportRegistry& transports, const 
                           [&](const Event& event) { transports.check_address(to, event); });
 }
 
+/// Reduces a destination to what the narrowest --allow-destination has to name: its server, or its program.
 Url destination_base_url(const std::string& to) {
   const Url url = Url::parse(to);
   Url place;
@@ -74,6 +79,7 @@ std::string glob_for_destination(const std::string& to) { return destination_bas
 
 void SubscriptionManager::require_allowed_destination(const std::string& to) const {
   check_confined(transports_, to, allowed_);
+  // Without an allow list, check_confined() has checked only the URL's form and options.
   if (allowed_ != nullptr) return;
   // No relay would ever deliver to a destination that not even its own glob allows.
   try {
@@ -97,6 +103,8 @@ SubscriptionManager::SaveResult SubscriptionManager::add(const nlohmann::json& f
   return saved;
 }
 
+// Lets `work` change the stored subscription, and reports whether it did. For an unknown name, subscription_named()
+// throws the refusal.
 SubscriptionManager::SaveResult SubscriptionManager::edit(const std::string& name,
                                                           const std::function<void(Subscription&)>& work) {
   SaveResult saved;
@@ -120,6 +128,7 @@ SubscriptionManager::SaveResult SubscriptionManager::change(const std::string& n
     require_valid(subscription);
     require_allowed_destination(subscription.to);
     if (fields.contains("to")) require_address_valid_for_store(transports_, store_, subscription.to);
+    // The secret stays, unless one is given or the destination becomes or ceases to be a webhook.
     made = !secret && !was_webhook && subscription.is_webhook() ? generate_secret() : "";
     if (secret || was_webhook != subscription.is_webhook()) set_webhook_secret(subscription, secret.value_or(made));
   });

@@ -13,7 +13,8 @@
 
 namespace waybill::cli {
 
-/// Reads how long the secret before a rotation signs beside the new one. The default is 24 hours. Throws ConfigError.
+/// Parses how long after a rotation the old secret still signs requests, beside the new one. The default is 24 hours.
+/// Throws ConfigError.
 [[nodiscard]] Duration parse_secret_overlap(const std::optional<std::string>& text);
 
 /// SubscriptionRefusal is thrown for a valid request that does not fit the store's subscriptions.
@@ -27,7 +28,7 @@ class SubscriptionRefusal : public std::runtime_error {
   Reason reason_;
 };
 
-/// Throws SubscriptionRefusal, which names the nearest one.
+/// Returns the subscription. For an unknown name it throws SubscriptionRefusal, which suggests the most similar one.
 [[nodiscard]] Subscription subscription_named(IEventRepository& store, const std::string& name);
 
 /// Returns the narrowest --allow-destination that covers a URL, whatever its path and options become.
@@ -36,7 +37,8 @@ class SubscriptionRefusal : public std::runtime_error {
 /// Thread-confined, as its store is. Throws ConfigError for what can't be saved, and SubscriptionRefusal.
 class SubscriptionManager {
  public:
-  /// If it is unset, a secret is made where one is needed. An empty one means that nothing is signed.
+  /// The secret that signs a webhook's requests. If it is unset, one is generated where it is needed. An empty one
+  /// means that nothing is signed.
   using Secret = std::optional<std::string>;
   struct SaveResult {
     Subscription subscription{};
@@ -44,14 +46,15 @@ class SubscriptionManager {
     std::string secret{};  ///< The secret is set if one was made, and is never shown again.
   };
 
-  /// `allowed` is nullptr where the destinations that relays allow are not known. All must outlive it.
+  /// `allowed` is nullptr if the relays' --allow-destination is not known. The arguments must outlive the manager.
   SubscriptionManager(IEventRepository& store, const TransportRegistry& transports, const AllowedDestinations* allowed)
       : store_(store), transports_(transports), allowed_(allowed) {}
 
   /// See fields.hpp for the fields.
   SaveResult add(const nlohmann::json& fields, const Secret& secret);
   SaveResult change(const std::string& name, const nlohmann::json& fields, const Secret& secret);
-  /// Refuses while the last rotation's overlap lasts, unless `overlap` is 0.
+  /// Replaces the secret, and lets the old one sign too for `overlap`. Refuses while the last rotation's overlap lasts,
+  /// unless `overlap` is 0.
   SaveResult rotate(const std::string& name, Duration overlap, const Secret& secret);
   /// Pauses or resumes it.
   SaveResult apply(const std::string& name, const DestinationCommand& command);
@@ -66,7 +69,7 @@ class SubscriptionManager {
   const AllowedDestinations* allowed_;
 };
 
-/// Throws SubscriptionRefusal for one that stands in the configuration of relays.
+/// Throws SubscriptionRefusal if a relay's configuration file defines the subscription, since it can't be changed here.
 void require_not_from_config_file(const Subscription& subscription);
 
 }  // namespace waybill::cli

@@ -1,4 +1,7 @@
 // Prints subscriptions and their deliveries as text and as JSON, without their secrets.
+//
+// A delivery is the state of one event for one subscription. The `reasons` that several functions take explain why an
+// event or its deliveries wait. The lists of subscriptions in StoreCounts and in StoreHealth have the same order.
 
 #include "subscriptions/report.hpp"
 
@@ -135,6 +138,7 @@ nlohmann::ordered_json subscription_json(const Subscription& subscription, const
   object["signed"] = !subscription.secret.empty();
   const bool overlaps = !subscription.old_secret.empty() && subscription.old_secret_until > now;
   object["old_secret_until"] = overlaps ? time_or_null(subscription.old_secret_until) : ReportJson();
+  // A pause may come from an operator or from a long outage, and destination_of() considers both.
   const SubscriptionStats known{.subscription = subscription,
                                 .outage = figures != nullptr ? figures->outage : std::nullopt};
   object["paused"] = pause_json(destination_of(known).paused);
@@ -168,6 +172,7 @@ void add_deliveries(const EventDeliveries& known, const std::vector<Explanation>
                     {"paused", one.paused},
                     {"down", json_string_or_null(destination_down_reason(reasons_of[one.subscription]))},
                     {"history", attempt_history_json(history_of[one.subscription])}});
+  // The event is a serialized JSON object. Reopen it at its closing brace to add the member.
   event_json.back() = ',';
   event_json += R"("deliveries":)" + list.dump(-1, ' ', false, ReportJson::error_handler_t::replace) + '}';
 }

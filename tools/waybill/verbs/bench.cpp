@@ -15,7 +15,7 @@
 namespace waybill::cli {
 namespace {
 
-/// The measures' own table says what there is.
+/// Returns the end of the help, with the list of measures taken from the benchmarks' own table.
 std::string footer() {
   std::string text =
       "Measures on a fresh file, database or schema beside the store, never on the store. Performance goals are "
@@ -34,6 +34,7 @@ std::string footer() {
 
 int run(bench::BenchOptions options, const Session& session) {
   options.store = session.store_url().to_string();
+  // --broker adds the measure `brokers`, unless `wire` is selected, which counts the bytes sent to those brokers.
   const bool counts_bytes = std::find(options.selected_benchmarks.begin(), options.selected_benchmarks.end(), "wire") !=
                             options.selected_benchmarks.end();
   if (!options.brokers.empty() && !counts_bytes) options.selected_benchmarks.emplace_back("brokers");

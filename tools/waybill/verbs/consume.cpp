@@ -1,5 +1,10 @@
 // The verb `waybill consume`, which copies a broker's messages or the rows in a database's log into the store, or
 // passes them through the store's inbox. It also shows and changes the position in a log.
+//
+// Consuming itself is done by run_relay(), as a relay that has sources and no routes. The flags --forget, --remove,
+// --position, --adopt, --seek and --reread each select a one-off action instead. A source is a database's log if its
+// `log` is set, and otherwise a broker. Most actions loop over store_sessions(), which has one Session for each
+// [[store]] of the configuration, or else just the command's own.
 
 #include <CLI/CLI.hpp>
 #include <atomic>
@@ -47,7 +52,7 @@ struct ConsumeArguments {
   std::string source_to_forget{};
 
   [[nodiscard]] std::span<const std::string> urls() const { return {&source.url, source.url.empty() ? 0U : 1U}; }
-  /// Returns the flags that work on a log's position instead of reading it.
+  /// Returns how many flags were given that work on a log's position instead of reading the log.
   [[nodiscard]] int position_flag_count() const {
     return int{remove} + int{shows_position} + int{adopts_log} + int{!seek.empty()};
   }
@@ -71,6 +76,7 @@ std::vector<ResolvedSource> sources_of(const ConsumeArguments& arguments, const 
   return sources;
 }
 
+/// Clears the position that the store keeps for a log. Returns false if there was none.
 bool forget_log_position(IEventRepository& store, const std::string& source) {
   if (read_source_place(store, log_place_name(source)).checkpoint.empty()) return false;
   write_source_place(store, log_place_name(source), {});
@@ -117,6 +123,7 @@ void print_position(const ResolvedSource& source, const Session& store, IEventRe
 /// Shows the position of each log, after changing it if a flag asks for that.
 int change_and_show_positions(const ConsumeArguments& arguments, const Session& session) {
   for (Session store : store_sessions(session)) {
+    // Without a store, an empty one in memory stands in, so that only what the database itself keeps is used.
     if (store.common.store.empty()) store.common.store = "memory:";
     const OpenMode mode = arguments.shows_position ? OpenMode::read_only : OpenMode::read_write;
     const std::vector<ResolvedSource> sources = sources_of(arguments, store);
@@ -126,7 +133,8 @@ int change_and_show_positions(const ConsumeArguments& arguments, const Session& 
       if (!arguments.seek.empty() && sources.size() > 1) throw ConfigError("--seek is for one source; give its URL");
       const SourceContext context{store.connector(mode), store.log()};
       if (arguments.adopts_log) adopt_log(*source.log, context);
-      // A number alone would be read as a time, and is a mistake here.
+      // --seek takes a time or a place in the log. Digits alone would pass as a time, but are more likely a mistyped
+      // place, so they are left to the log's own parser.
       const bool is_time =
           arguments.seek.find_first_not_of("0123456789") != std::string::npos && check_time(arguments.seek).empty();
       if (!arguments.seek.empty())
@@ -138,6 +146,7 @@ int change_and_show_positions(const ConsumeArguments& arguments, const Session& 
   return kDone;
 }
 
+/// Parses the messages again that were kept as dead events because they were unreadable. Returns the exit status.
 int reread(const ConsumeArguments& arguments, const Session& session) {
   std::atomic<bool> stopped{false};
   const StopOnSignals signals{[&](int) { stopped = true; }};
@@ -176,7 +185,7 @@ int consume(ConsumeArguments& arguments, Session& session) {
   if (kWithChangeLog && arguments.remove) return remove_log_sources(arguments, session);
   if (kWithChangeLog && !reads) return change_and_show_positions(arguments, session);
   if (arguments.reread) return reread(arguments, session);
-  arguments.relay.service.maintenance.every = Duration{0};
+  arguments.relay.service.maintenance.every = Duration{0};  // `consume` does not archive or purge.
   arguments.relay.sources = [&arguments](const Session& store) {
     return sources_to_run(store, arguments.urls(), arguments.source);
   };

@@ -110,7 +110,9 @@ struct DoctorArguments {
   std::vector<std::string> to;
 };
 
-/// It connects only to the brokers that the user names. The store's URLs lack their secrets, and others can write them.
+/// Asks the brokers among the destinations for settings that can lose events. It connects only to those that the user
+/// names, by --to or in the configuration. The routes that relays have saved in the store are just listed as not
+/// examined, because those URLs lack their secrets, and anyone who can write the store could have changed them.
 [[maybe_unused]] std::vector<Finding> broker_findings(IEventRepository& store, const Session& session,
                                                       const std::vector<std::string>& to) try {
   const CommonOptions& common = session.common;
@@ -134,7 +136,9 @@ struct DoctorArguments {
   return {{Level::warning, "durability", error.what(), "correct the destination's URL"}};
 }
 
-/// Collects the findings, and the worst level among those that count for the exit status.
+/// Runs all checks of a store in its constructor, and collects their findings. The flag `counts` of its methods says
+/// whether a finding counts for `worst_level`, which becomes the exit status. It is `true` for the checks that always
+/// do, and `strict` for those that do only with --strict.
 class FindingCollector {
  public:
   FindingCollector(IEventRepository& store, const Session& session, const DoctorArguments& arguments)
@@ -160,7 +164,7 @@ class FindingCollector {
       for (Finding& finding : find_security_weaknesses(session.common, store)) add(std::move(finding), strict);
     });
     StoreHealth health;
-    std::exception_ptr unread;
+    std::exception_ptr unread;  // The error of read_health(), on which the later checks depend.
     run_catching({"routes"}, true, [&] {
       try {
         health = read_health(store, counts);
@@ -199,7 +203,7 @@ class FindingCollector {
     findings.push_back(std::move(finding));
   }
 
-  /// A store that fails gives an error under each name, and the other checks go on.
+  /// Runs a check. If the store fails, it adds an error under each of the check's `names`, and the other checks go on.
   void run_catching(std::initializer_list<const char*> names, bool counts, const std::function<void()>& run_check) {
     try {
       run_check();
@@ -258,7 +262,7 @@ int run_doctor(const Session& session, const DoctorArguments& arguments) {
   int status = kDone;
   const std::string& url = session.common.store;
   try {
-    // A log that goes straight through has no store to examine.
+    // A relay can deliver straight from a log, through a store in memory. Then only the log can be examined.
     if (!kWithChangeLog || of_logs.empty() || !(url.empty() || is_memory_store(url))) {
       FindingCollector examination(*session.open(OpenMode::read_only), session, arguments);
       findings = std::move(examination.findings);

@@ -70,6 +70,8 @@ Url with_indexes(Url url, const std::string& indexes) {
 #ifdef WAYBILL_WITH_MYSQL
 bool is_mysql_url(const Url& url) { return url.scheme == "mysql" || url.scheme == "mariadb"; }
 
+/// Returns the schema for --dialect. If that is empty, the server is asked whether it is MySQL or MariaDB, and if it
+/// does not answer, the text is the one that suits both.
 std::string mysql_schema_for_dialect(const MysqlOptions& options, const std::string& dialect) {
   if (dialect == "any") return mysql_schema_sql(options);
   const MysqlServerKind kind = dialect == "mariadb" ? MysqlServerKind::mariadb : MysqlServerKind::mysql;
@@ -116,6 +118,7 @@ std::vector<std::string> planned_changes(const Url& url, const Session& session)
   return {};
 }
 
+/// Returns whether the store already has the preset that the URL names. The URL must have that option.
 bool has_preset(const Url& url, const Session& session) try {
   OpenContext context = session.open_context(OpenMode::read_only);
   context.log = nullptr;
@@ -125,7 +128,7 @@ bool has_preset(const Url& url, const Session& session) try {
   return false;
 }
 
-/// What deletes data is said at once, and not left to `waybill rules`.
+/// Names the store's preset and says when finished events are deleted, which the user should learn without asking.
 std::string preset_notice(const StoreRules& rules) {
   if (rules.find("preset") == nullptr) return {};
   const std::optional<Duration> age = parse_duration(rules.value("purge-after"));
@@ -173,9 +176,9 @@ int run(const InitOptions& options, const Session& session) {
   return kDone;
 }
 
-/// A store that is away does not keep the others from being made.
+/// Initializes each [[store]] of the configuration, or the single store. One that fails does not stop the others.
 int init_each_store(const InitOptions& options, const Session& session) {
-  // An origin is one store's, and so are the statements.
+  // --origin and --print-sql are for one store, so with several of them run() throws and asks for a choice.
   if (session.common.listed.empty() || !options.origin.empty() || options.print_sql) return run(options, session);
   int status = kDone;
   for (const Session& store : store_sessions(session)) {

@@ -40,6 +40,9 @@ struct ListOptions {
   bool no_payload{false};
 };
 
+/// Returns the text of the column STATUS. An event that the route `subscriptions:` has handed over has succeeded as far
+/// as its row tells, so until all its deliveries have arrived their counts are shown instead. A dead event is shown
+/// with the subscriptions for which it is dead, if any.
 std::string status_cell(const FoundEvents& found, const Event& event) {
   if (const auto its = found.handovers.find(event.id);
       its != found.handovers.end() && its->second.state() != "delivered")
@@ -83,6 +86,7 @@ int list_events(const ListOptions& options, const Session& session) {
                  event.publish_channel + ":" + event.topic.value_or(""), format_short(event.create_time),
                  event.fail_reason.value_or("")});
     }
+    // Each page is printed as it comes. A page may be empty and yet not the last, if the search has read many rows.
     if (!session.common.json && (!found.events.empty() || !found.next)) table.print();
     shown += found.events.size();
     page.after_id = found.next;

@@ -1,4 +1,9 @@
 // The verb `waybill put`, which reads events from a file or a pipe and appends them to the store in batches.
+//
+// An EventReader turns the input into items, each of which is an event or the reason why a record is refused. PutJob
+// reports the refused ones, and collects the events in a batch that flush() appends in one call. For each event the
+// store answers: inserted, duplicate (it has the same event already) or conflict (it has that event number with other
+// content).
 
 #include <unistd.h>
 
@@ -75,7 +80,10 @@ struct InputLocation {
   std::uint64_t number{0};  ///< from 1
 };
 
-/// Remembers the aggregates that miss an event, because that event will follow their later ones when it is put again.
+/// Finds out when skipping a bad line breaks the order of an aggregate's events, so that `put` can warn. An event that
+/// was not stored leaves a gap: if it is mended and put again, it will come after the later events of its aggregate.
+/// The tracker keeps each aggregate's first gap. A gap whose aggregate is unknown, or too much to remember, counts for
+/// all.
 class OrderingGapTracker {
  public:
   void add(const NewEvent& missing, const InputLocation& entry) {
@@ -89,7 +97,7 @@ class OrderingGapTracker {
     if (entry.number < gap.entry.number) gap.entry = entry;  // a conflict shows only when its batch is written
   }
 
-  /// Returns what a stored event has overtaken. Each gap is reported once.
+  /// Returns the words of a warning if this stored event is the first to come after a gap, and otherwise nullopt.
   [[nodiscard]] std::optional<std::string> describe_overtaken_event(const NewEvent& stored,
                                                                     const InputLocation& entry) {
     const auto found = gaps_.empty() ? gaps_.end() : gaps_.find({stored.aggregate_type, stored.aggregate_id});
@@ -192,7 +200,8 @@ void PutJob::warn(const std::string& warning) {
   session_.tell("warning: " + warning);
 }
 
-/// A conflict does not keep the rest of its batch out, so an event that may have one must be the last of it.
+/// Returns whether the event's number is in the batch already, or is stored with other content. With --stop-on-error
+/// such an event has to end its batch, because the store would insert the events after a conflict all the same.
 bool PutJob::may_conflict(const NewEvent& event) {
   if (!event_numbers_in_batch_.insert(event.event_no).second) return true;
   const auto stored = repository_->find(event.event_no);
@@ -203,6 +212,7 @@ void PutJob::process_input_item(input::Item& item) {
   const InputLocation entry{item.place, ++entries_read_};
   for (const std::string& warning : item.warnings) warn(warning + " (first in " + to_string(item.place) + ")");
   if (!item.refusal.empty()) {
+    // Write the earlier events first. One of them may conflict, and then the run stops there instead.
     if (options_.stop_on_error) flush();
     if (stopped_at_) return;
     ++counts_.refused;
@@ -218,6 +228,8 @@ void PutJob::process_input_item(input::Item& item) {
 void PutJob::read_all() {
   reader_ = input_.events(read_options());
   const bool reads_ahead = !reader_->is_live() && !repository_->store_traits().spares_flash;  // A device spares memory.
+  // The function prepares each item, possibly on the reading thread. It leaves either a refusal, or in `checked` an
+  // event that is valid within the store's limits.
   input::ReadAhead items(*reader_, reads_ahead ? kReadAheadBytes : 0, [this](input::Item& item) {
     if (item.is_cloudevent) mark_received(item.event, "");
     if (!item.refusal.empty()) return;
@@ -267,6 +279,7 @@ void PutJob::record_append_result(std::size_t index, const AppendResult& result)
 
 void PutJob::flush() {
   if (batch_.events().empty()) return;
+  // While this guard lives, the store does not validate the batch's events a second time.
   const waybill::detail::CheckedBatch::Proof proof(batch_);
   try {
     const auto results = repository_->append(batch_.events());
@@ -327,7 +340,8 @@ void PutJob::print_json() const {
                           {"resume_line", stopped_at_ ? stopped_at_->line : 0, stopped_at_.has_value()}}));
 }
 
-/// The batch under way was not written, all before it was.
+/// Says where to resume after the store has failed. `entries_` has the events that are not known to be written, and all
+/// before them are.
 int PutJob::report_store_failure(const StorageError& error) {
   clear_progress();
   stopped_at_ = entries_.front().place;

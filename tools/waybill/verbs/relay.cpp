@@ -1,4 +1,7 @@
 // The verbs `waybill relay` and `waybill work`. This file declares their options; relay/relay_job.cpp runs them.
+//
+// `work` is a relay with one `exec:` route, on a table of jobs. In the session, `common.listed` has the configuration's
+// [[store]] sections, and `common.sources` has the sources that belong to none of them.
 
 #include <CLI/CLI.hpp>
 
@@ -116,6 +119,8 @@ void filter_config_sources(const SourceArguments& given, Session& session) {
   if (given.uses_config_sources || !has_sources(common)) return;
   bool leaves_any = false;
   const std::vector<Session> stores = store_sessions(session);
+  // The rule decides only if the flag is absent, so an explicit --sources=false overrides it. `store` is nullptr for
+  // sources outside of any [[store]] when there are such sections.
   const auto choose = [&](std::vector<ConfiguredSource>& sources, const Session* store) {
     if (sources.empty() || (given.flag->count() == 0 && store != nullptr && has_sources_rule_enabled(*store))) return;
     sources.clear();
@@ -128,6 +133,7 @@ void filter_config_sources(const SourceArguments& given, Session& session) {
                                          "'; add --sources, unless `waybill consume` reads them");
 }
 
+/// Adds the URLs of --from to the session's sources, and arranges for the relay to run all of them.
 void add_sources(const SourceArguments& given, RelayArguments& arguments, Session& session) {
   CommonOptions& common = session.common;
   for (const std::string& url : given.urls) common.sources.push_back({url});
@@ -135,7 +141,8 @@ void add_sources(const SourceArguments& given, RelayArguments& arguments, Sessio
   // A source that belongs to no [[store]] needs a single store, and store_url() throws if there are several.
   if (!common.sources.empty()) (void)session.store_url();
   if (!has_sources(common)) throw ConfigError("--sources: there is no [[source]] section in --config");
-  // Without a name, each connection would get a database of its own.
+  // A source and the workers must share their store, but each connection to a `memory:` without a name would get a
+  // database of its own.
   const auto name_memory = [](std::string& url, const std::string& name) {
     if (url == "memory:" || url.starts_with("memory:?")) url.insert(url.find(':') + 1, name);
   };
@@ -158,7 +165,7 @@ std::string exec_url(const WorkArguments& arguments) {
   return url.to_string();
 }
 
-/// Messages are the table to work on unless another is named.
+/// Returns the store's URL with the default table of jobs, unless the URL or a [table] section (`has_table`) names one.
 std::string with_message_table(Url url, bool has_table) {
   if (url.option("table") == nullptr && url.option("layout") == nullptr && !has_table)
     url.query.emplace_back("table", "biz_message_event");

@@ -73,7 +73,8 @@ std::string deliveries_text(std::size_t count) {
   return std::to_string(count) + (count == 1 ? " delivery" : " deliveries");
 }
 
-/// Sums up the events that a filter has chosen in vain. They all have the same kind of reason.
+/// Sums up the events that a filter selected but that could not be changed. `refused` has pairs of event number and
+/// reason, and the reasons are all of one kind. For `cancel` it is that a relay had begun to deliver the event.
 std::string refusals_text(const decltype(ChangeResult::refused)& refused, const ChangeVerb& change_verb) {
   constexpr std::size_t kMaxEventsNamed = 5;
   if (const auto& [number, why] = refused.front(); &change_verb != &kCancel)
@@ -101,12 +102,14 @@ int run_change(const ChangeVerbOptions& options, const ChangeVerb& change_verb, 
   const char* past_participle = change_verb.past_participle;
   const auto store = session.open(request.dry_run ? OpenMode::read_only : OpenMode::read_write);
   request.search = options.filter.search(*store);
-  // Scripts of earlier releases must not begin to give up deliveries, so `cancel` has to be told.
+  // `retry` includes the deliveries of subscriptions by default. `cancel` gives events up, so it has to be told to.
   if (&change_verb == &kRetry) request.search.with_deliveries = true;
   if (::isatty(STDERR_FILENO) == 1 && !session.common.quiet && request.numbers.empty())
     request.progress = [&](std::size_t changed) {
       std::fprintf(stderr, "\r%s: %zu %s\x1b[K\r", verb, changed, past_participle);
     };
+  // `deliveries` is the part of `changed` that are deliveries, and `left_out` counts those that matched but were
+  // skipped.
   const auto [changed, refused, deliveries, left_out] = change_verb.run(*store, request);
   const bool is_search = request.numbers.empty();
   if (is_search && !refused.empty()) session.complain(verb, refusals_text(refused, change_verb));

@@ -57,7 +57,8 @@ std::string origin_in_words(const Rule& rule, const StoreRules& rules) {
 
 void print_rules(IEventRepository& store, const Session& session) {
   const StoreRules rules = notes::kRules.read(store);
-  // Waybill's own tables on MySQL record their zone when they move there.
+  // On MySQL, `init` records the time zone of Waybill's own tables in a metadata entry, apart from the rules. That zone
+  // is shown if the rule time_zone is not set.
   const Rule moved_zone{notes::kTimeZone.read(store), Rule::Origin::init};
   Table table{{{"RULE", 0}, {"VALUE", 0}, {"ORIGIN", 0}, {"MEANING", 0}}};
   for (const RuleSpec& spec : rule_specs()) {
@@ -83,7 +84,8 @@ void apply_changes(const RuleValues& changes, const Session& session) {
   const auto store = session.open(OpenMode::read_write);
   const StoreRules before = read_rules(*store);
   const StoreRules after = change_rules(*store, changes, operator_name());
-  // A new zone may move times and change defaults, which only `init` does. Any opening renews a SQLite file's copy.
+  // Open the store once more. A new time zone may mean converting stored times and column defaults, which only the mode
+  // of `init` does. Either mode also renews the copy of the rules that is kept beside a SQLite file.
   (void)session.open(before.value("time_zone") != after.value("time_zone") ? OpenMode::create : OpenMode::read_write);
   if (session.common.json) return print_rules(*store, session);
   const std::vector<std::string> lines = rule_changes(before, after);

@@ -58,6 +58,7 @@ server::HttpServerOptions server_options(const ServeArguments& arguments) {
   server::HttpServerOptions options;
   options.address = server::ListenAddress::parse(arguments.listen);
   options.max_body = arguments.max_body;
+  // The flag is "1.0" to "1.3", and its last digit is the value of the enumerator.
   options.min_tls_version = static_cast<server::TlsVersion>(arguments.tls_min_version.back() - '0');
   if (arguments.certificate.empty() != arguments.key.empty()) throw ConfigError("--certificate and --key go together");
   if (!arguments.certificate.empty()) {
@@ -100,12 +101,13 @@ std::string readiness_problem(server::StorePool& stores, const server::Traffic& 
   }
 }
 
-/// A backlog grows most while no relay is there to write it into the history.
+/// Adds the current backlog to the history in the store. Relays do that too, but a backlog grows most while none runs.
 void record_backlog_history(IEventRepository& store, const server::Figures& figures) {
   add_to_history(store, figures.time,
                  backlog_samples(figures.routes, backlog_by_route(figures, filter_of(figures.routes))));
 }
 
+/// Implements --check. It builds what serve() would build, only to see whether that throws.
 int check(const ServeArguments& arguments, const Session& session) {
   (void)session.observer();
   (void)AllowedDestinations{arguments.destinations};
@@ -128,6 +130,13 @@ int check(const ServeArguments& arguments, const Session& session) {
   return kDone;
 }
 
+/// Sets up the server and runs it until a signal comes. It uses the store through these connections:
+/// - `appender` writes submitted events, those of many requests in one transaction.
+/// - `stores` is a pool for all other requests.
+/// - `figures` counts the store periodically, for the metrics and the API.
+/// - `maintenance` archives and purges in the background.
+///
+/// `pages` answers the requests for metrics and health probes, and `service` all others.
 void serve(const ServeArguments& arguments, const Session& session, Daemon& daemon) {
   const std::unique_ptr<Observer> observer = session.observer();
   const AllowedDestinations destinations{arguments.destinations};
@@ -162,6 +171,7 @@ void serve(const ServeArguments& arguments, const Session& session, Daemon& daem
     const auto page = pages.answer(request);
     return page ? *page : service.answer(request);
   };
+  // This sets the hooks `begin`, `wants_body` and `load`, so it must come before the server copies the options.
   service.advise(options);
   const server::HttpServer server{options, answer, log};
   Url own;

@@ -1,5 +1,13 @@
 // The verb `waybill setup`. Given the URLs of a database and a destination, it inspects both and writes a configuration
 // file.
+//
+// Each step of SetupJob::run() adds to `choices_`, from which the file is generated, and to `findings_`, which are
+// printed. Nothing is written if a finding is an error.
+//
+// If a connector such as Debezium's sends the table's rows today, the relay takes over from it. Takeover says how:
+// - `slot`: the connector stops, and the relay continues in its replication slot.
+// - `overlap`: Waybill records where it starts, and the connector runs on until it has sent all that lies before.
+// - `unknown`: the table is Debezium's, but MySQL does not show whether a connector reads it.
 
 #include <algorithm>
 #include <cstdlib>
@@ -67,7 +75,8 @@ std::string absolute_path(const std::string& path) {
   return whole;
 }
 
-/// A service is started in another folder than this command.
+/// Makes the paths in a URL absolute, because a service is started in another folder than this command. In an option
+/// such as password_command, that is the program's name, if it has a slash.
 std::string with_absolute_paths(const std::string& text) {
   Url url = Url::parse(text);
   if (url.scheme == "sqlite") url.path = absolute_path(url.path);
@@ -132,6 +141,7 @@ class SetupJob {
       findings_.push_back({Finding::Level::warning, "rights", "this user can't write '" + store.path + "' here",
                            "where `init` runs, its folder must be there, and both writable"});
     if (!database.follows_log) return;
+    // Events that are read from a log need a store of their own, which is a SQLite file beside the configuration.
     Url file;
     file.scheme = "sqlite";
     file.path = companion_file_path(options_.out, "-events.db");
@@ -151,7 +161,9 @@ class SetupJob {
     choices_.routes = std::move(routes);
   }
 
-  /// Where the database can't show a connector, its records in Kafka do.
+  /// Reads the connector's last records in Kafka, and sets each route's URL to write the same format. If the database
+  /// could not tell whether there is a connector, those records decide. The database is then inspected again with
+  /// existing=skip, since the connector has sent the rows that are there.
   void detect_connector_in_kafka(const Url& store) {
     if (choices_.database.takeover == Takeover::none) return;
     std::vector<ConnectorFormat> formats;
@@ -189,7 +201,8 @@ class SetupJob {
     if (preset == "device" && !is_file) throw ConfigError("the preset device is for an SQLite store");
     findings_.push_back({Finding::Level::ok, "preset", preset + ", " + why, {}});
     set_url_option(choices_.database.url, "preset", "");
-    // What deletes data is said before `init` has run. A preset deletes nothing from a table of the user's.
+    // Say that a new preset will delete events, before the user runs `init`. It deletes none from an application's
+    // table.
     const RuleSpec& purge = *detail::find_rule_spec("purge-after");
     if (preset != stored && (choices_.database.follows_log || !choices_.database.is_applications_table))
       findings_.push_back({Finding::Level::ok,
@@ -220,7 +233,8 @@ class SetupJob {
   [[nodiscard]] std::vector<std::string> next_commands() const {
     const std::string file = shell_word((options_.out.starts_with('-') ? "./" : "") + options_.out);
     std::vector<std::string> commands{"waybill init -c " + file, "waybill relay -c " + file};
-    // The first contact with the log marks the start. For polling, the trigger of `init` does.
+    // Waybill's start must be recorded while the connector still runs. For a log, the first read does that, so
+    // `consume` comes in between. For polling, the trigger that `init` creates does it.
     if (choices_.database.takeover == Takeover::overlap && choices_.database.follows_log)
       commands.insert(commands.begin() + 1, "waybill consume -c " + file + " --drain");
     return commands;

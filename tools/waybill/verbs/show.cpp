@@ -43,6 +43,7 @@ std::string outcome_of(const Event& event, IEventRepository& store) {
   if (is_cancelled_too_late(store, event))
     return "cancelled too late: a relay had taken it already, so it may have arrived" + archived;
   if (event.publish_status == Status::cancelled) return "cancelled: never delivered from here on" + archived;
+  // In write-once mode, a relay first notes a delivery in a separate record, and updates the event's row later.
   if (const std::optional<Timestamp> recorded = recorded_delivery(store, event))
     return "delivered at " + format_time(*recorded) +
            "; its row is not written yet, and says pending until a relay writes it";
@@ -53,7 +54,7 @@ std::string outcome_of(const Event& event, IEventRepository& store) {
          archived;
 }
 
-/// Says why no subscription has a delivery of an event whose route sends nothing.
+/// Says why no subscription has a delivery of an event of the route `subscriptions:`, which sends nothing itself.
 std::string explain_missing_deliveries(const Event& event) {
   if (event.archived)
     return "handed over to the subscriptions, and moved to the archive, which does not tell who got it";
@@ -61,7 +62,9 @@ std::string explain_missing_deliveries(const Event& event) {
          "did have been removed";
 }
 
-/// Says where the event is for its route, and what happens next.
+/// Prints the event's overall state. If it still waits for its route, that is why, and what to do. If its route only
+/// hands events over to subscriptions, their deliveries decide. Otherwise it is the route's outcome, after the
+/// subscriptions that don't have the event (`missing`).
 void print_route_status(const Event& event, std::vector<Explanation> reasons, const std::vector<Delivery>& deliveries,
                         IEventRepository& store, const Session& session) {
   print_line("");
@@ -103,7 +106,8 @@ void print_field(std::string_view name, std::string_view value) {
   print_line(padded + printable_line(value));
 }
 
-/// The codec names the columns; one place knows them all.
+/// Prints the columns that are not null, without the payload. It goes through the event's JSON, so that only the codec
+/// has to list the columns.
 void print_columns(const Event& event) {
   const std::string columns = to_json(event, false);
   for (const auto& [name, value] : json_fields(columns, SIZE_MAX)) {

@@ -136,6 +136,7 @@ void print_events(const StoreCounts& counts, const StoreHealth& health, bool is_
   table.print();
 }
 
+/// Logs and returns the faults that other programs have caused in the outbox table.
 std::vector<Finding> log_table_findings(IEventRepository& store, const Session& session) try {
   std::vector<Finding> findings = writer_findings(store);
   for (const Finding& finding : findings)
@@ -143,7 +144,7 @@ std::vector<Finding> log_table_findings(IEventRepository& store, const Session& 
                   finding.detail + " -> " + finding.advice);
   return findings;
 } catch (const StorageError&) {
-  return {};  // The count tells what is wrong with the store.
+  return {};  // Counting the store comes next, and will report the error.
 }
 
 void print_stats(const StatsOptions& options, const Session& session) {
@@ -170,7 +171,8 @@ void print_stats(const StatsOptions& options, const Session& session) {
   print_sources(health.sources, now);
   print_routes(health.routes);
   if constexpr (kWithSubscriptions) print_subscription_counts(counts, health);
-  // The tables have shown what is down or paused, the log the findings, and all losses of sources follow.
+  // Leave out the problems that are reported elsewhere: destinations that are down or paused are in the tables above,
+  // faults of the outbox table were logged, and the losses of sources are printed below.
   std::erase_if(health.problems, [&](const Problem& one) {
     using enum Problem::Kind;
     const auto is_its_source = [&](const SourceLosses& source) { return source.source == one.name; };

@@ -50,6 +50,8 @@ class SubscribeJob {
     wanted.from_start = options.from == "start";
     wanted.name = options.name;
     wanted.log = session.log();
+    // The third callback runs before the subscriber saves its position or acknowledges events. It flushes the output,
+    // so that no event counts as received before it is written.
     subscriber_ =
         make_subscriber(options.url, std::move(wanted),
                         {[this](const ReceivedEvent& event) { print_event(event); },

@@ -1,5 +1,9 @@
 // The verb `waybill subscriptions`, which adds, changes, lists, pauses, tests and removes subscriptions while relays
 // run.
+//
+// The action is a positional argument, not a subcommand. So all flags are declared for all actions, from the table
+// kSubscriptionFlags, and their values are collected as texts. The same table then serves to refuse a flag that is not
+// for the action, and to narrow the help. SubscriptionManager, which the HTTP API uses too, makes the changes.
 
 #include "verbs/subscriptions.hpp"
 
@@ -52,8 +56,8 @@ Examples:
 
 struct SubscriptionFlag {
   const char* name;
-  const char* type;  ///< The type is nullptr for a flag without a value.
-  std::string_view actions;
+  const char* type;          ///< The type is nullptr for a flag without a value.
+  std::string_view actions;  ///< The actions that accept the flag, separated by blanks.
   const char* help;
   bool is_repeatable{false};
 };
@@ -121,7 +125,8 @@ constexpr auto kSubscriptionFlags = std::to_array<SubscriptionFlag>({
 struct SubscriptionsOptions {
   std::string action;
   std::string name;
-  std::map<std::string, std::vector<std::string>> given;  ///< The map has the flags of the command line.
+  /// The values of each flag that is on the command line, by its name without the leading dashes.
+  std::map<std::string, std::vector<std::string>> given;
   std::vector<std::string> allowed;
 };
 
@@ -165,6 +170,7 @@ class SubscriptionsJob {
   SubscriptionManager manager_;
 };
 
+/// Turns the flags into the JSON object of fields that the HTTP API takes too. A null restores a field's default.
 nlohmann::json SubscriptionsJob::fields() const {
   const std::vector<std::string> keys = subscription_keys();
   nlohmann::json fields{{"name", options_.name}};
@@ -380,8 +386,8 @@ Action define_subscriptions(CLI::App& app, Session& session) {
     option->multi_option_policy(flag.is_repeatable ? CLI::MultiOptionPolicy::TakeAll
                                                    : CLI::MultiOptionPolicy::TakeLast);
   }
-  // The callback runs before the environment and the file are read, so that WAYBILL_TO can't redirect a `change
-  // --topic`.
+  // The flags are collected here because this callback runs before the environment and the configuration file are read.
+  // Otherwise WAYBILL_TO could redirect a subscription whose topic is all that the user meant to change.
   app.callback([options, &app] {
     for (const SubscriptionFlag& flag : kSubscriptionFlags)
       if (const CLI::Option* option = app.get_option(std::string{"--"} + flag.name); option->count() > 0)

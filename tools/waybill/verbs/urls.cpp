@@ -68,7 +68,7 @@ void print_json(const char* kind, const FactoryRegistry<Interface>& registry) {
   }
 }
 
-/// To be listed, not opened.
+/// Describes the sources (brokers and databases' logs) as a registry, for print_text(). Its entries can't be opened.
 TransportRegistry source_url_registry() {
   TransportRegistry sources{"source"};
   for (const brokers::Broker* broker : brokers::builtin_brokers()) {

@@ -1,5 +1,10 @@
 // The RabbitMQ producer, and the description of that broker. It speaks AMQP 0-9-1 with publisher confirms: the broker
 // answers each message with an ack or a nack, and those become the receipts.
+//
+// The kinds of receipt (see broker_client.hpp) come about as follows:
+// - An ack is `confirmed`.
+// - A nack, or a message that is returned because no queue is bound to take it, is `no_topic`: the event waits.
+// - A closed channel fails all its unconfirmed messages. handle_channel_close() works out which of them is to blame.
 
 #include <algorithm>
 #include <array>
@@ -50,6 +55,8 @@ bool is_reserved_by_rabbitmq(std::string_view name) {
 std::string amqp_limit_violation(const Message& message, std::size_t frame_bytes) {
   std::size_t longest =
       std::max({message.topic.size(), message.routing_key.size(), message.id.size(), message.content_type.size()});
+  // All properties must fit into one frame. This estimates their size: a generous allowance for the fixed ones, and for
+  // each header 6 bytes for the two lengths and the type.
   std::size_t bytes = 4 * kAmqpMaxShortStringBytes;
   for (const auto& [name, value] : message.headers) {
     longest = std::max(longest, name.size());
@@ -118,6 +125,8 @@ class AmqpProducer final : public IProducer {
     std::map<std::uint64_t, UnconfirmedMessage> pending{};  ///< by delivery tag
   };
 
+  /// Returns an open channel in confirm mode for the exchange: the one that it has, or else one without unconfirmed
+  /// messages, or else a new one. Channel number N is `channels_[N - 1]`.
   Channel& channel_for(const std::string& exchange) {
     auto found =
         std::find_if(channels_.begin(), channels_.end(), [&](const Channel& one) { return one.exchange == exchange; });
@@ -166,6 +175,7 @@ class AmqpProducer final : public IProducer {
     if (method.id == AMQP_CONNECTION_UNBLOCKED_METHOD) blocked_reason_.clear();
     if (frame.channel == 0 || frame.channel > channels_.size()) return;
     Channel& channel = channels_[frame.channel - 1U];
+    // A producer gets a content header only as a part of basic.return. The method and body frames of that are ignored.
     if (frame.frame_type == AMQP_FRAME_HEADER && frame.payload.properties.class_id == AMQP_BASIC_CLASS)
       handle_return(channel, *static_cast<const amqp_basic_properties_t*>(frame.payload.properties.decoded));
     else if (method.id == AMQP_BASIC_ACK_METHOD)
@@ -181,7 +191,8 @@ class AmqpProducer final : public IProducer {
             "exchange '" + sent.message->topic + "', routing key '" + sent.message->routing_key + "': " + why};
   }
 
-  /// A returned message has no delivery tag, and the broker still sends an ack for it afterwards.
+  /// Handles a message that came back because no queue takes it. It has no delivery tag, so it is found by its id. The
+  /// broker still sends an ack for it afterwards, which must no longer find it among the pending ones.
   void handle_return(Channel& channel, const amqp_basic_properties_t& properties) {
     const std::string id =
         (properties._flags & AMQP_BASIC_MESSAGE_ID_FLAG) != 0 ? amqp_text(properties.message_id) : "";
@@ -194,6 +205,7 @@ class AmqpProducer final : public IProducer {
     if (returned == 0) throw TransportError("it returned a message without saying which");
   }
 
+  /// Handles an ack (`taken`) or a nack. With `multiple`, it covers all delivery tags up to its own.
   template <class Confirm>
   void handle_confirm(Channel& channel, const Confirm& confirm, bool taken) {
     const auto last = channel.pending.upper_bound(confirm.delivery_tag);
@@ -203,6 +215,9 @@ class AmqpProducer final : public IProducer {
                                       : no_topic_receipt(one->second, "a queue is full or down (nack)"));
   }
 
+  /// RabbitMQ closes a channel when it refuses a message or an exchange, and confirms nothing on it any more. The
+  /// messages that the reply blames become `suspect` if the fault lies in a message, and otherwise `no_topic`. The
+  /// others get `again`, and are simply resent.
   void handle_channel_close(Channel& channel, const amqp_channel_close_t& close) {
     const std::string why = amqp_text(close.reply_text);
     const bool of_message = close.reply_code == AMQP_PRECONDITION_FAILED || close.reply_code == AMQP_CONTENT_TOO_LARGE;

@@ -44,7 +44,9 @@ AmqpConnection::AmqpConnection(const Settings& settings, const Host& host, int h
 amqp_socket_t* AmqpConnection::new_tls_socket(const Tls& tls, const Host& host) const {
   amqp_socket_t* socket = api_.amqp_ssl_socket_new(state());
   if (socket == nullptr) return socket;
-  // The library knows neither the system's authorities nor certificates for IP addresses; the OpenSSL behind it does.
+  // librabbitmq can neither trust the system's certificate authorities nor match a certificate against an IP address.
+  // The OpenSSL that it links can, so its functions are looked up through librabbitmq's handle. If the host is an IP
+  // address, OpenSSL checks it, and librabbitmq's own check of the host name is turned off.
   const detail::SharedLibrary& ssl = api_.library;
   void* context = api_.amqp_ssl_socket_get_context(socket);
   void* checks = ssl.function<void* (*)(void*)>("SSL_CTX_get0_param")(context);

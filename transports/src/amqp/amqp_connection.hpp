@@ -22,6 +22,7 @@
 
 namespace waybill::brokers {
 
+/// The functions of librabbitmq. Each WAYBILL_IMPORT declares a function pointer of that name, loaded from `library`.
 struct RabbitApi {
   detail::SharedLibrary library{"librabbitmq.so.4", "librabbitmq4"};
   WAYBILL_IMPORT(amqp_basic_ack);

@@ -1,4 +1,8 @@
 // The RabbitMQ consumer, for classic queues, quorum queues and streams.
+//
+// The caller alternates between receive() and acknowledge(), and stores the messages in between. Before each call it
+// tells with set_room() how many more messages its store can take: that is the "room". The prefetch count is how many
+// unacknowledged messages the broker may send. A "subscription" here is AMQP's basic.consume.
 
 #include <algorithm>
 #include <deque>
@@ -83,7 +87,8 @@ class AmqpConsumer final : public IConsumer {
   void acknowledge_first(std::size_t count) override {
     if (count == 0 || count > unacknowledged_.size()) return;
     read_position_.acknowledge(unacknowledged_[count - 1].position_after);
-    // Each acknowledgement makes the broker send another message.
+    // Each acknowledgement makes the broker send further messages. So cancel first if those could not be stored: after
+    // a partial acknowledgement the consumer is closed, and otherwise the room may have shrunk.
     count < unacknowledged_.size() ? cancel_subscription() : cancel_if_prefetch_unsuitable();
     connection_.throw_on_error(api_.amqp_basic_ack(connection_.state(), channel_, unacknowledged_[count - 1].tag, 1));
     unacknowledged_.clear();
@@ -127,8 +132,8 @@ class AmqpConsumer final : public IConsumer {
   struct IncomingMessage {
     Message message{};
     AckHandle ack{};
-    std::uint64_t bytes{0};
-    std::optional<std::uint64_t> offset{};
+    std::uint64_t bytes{0};                 ///< The body's full size, as its content header announces it.
+    std::optional<std::uint64_t> offset{};  ///< It is set only for a stream.
   };
 
   /// Returns the prefetch count. Two batches let the next one arrive while one is stored. For a queue that counts
@@ -139,8 +144,8 @@ class AmqpConsumer final : public IConsumer {
         may_have_delivery_limit_ ? std::clamp<std::size_t>(store_capacity_left_ / 2, 1, most) : most);
   }
 
-  /// Cancels the subscription if its prefetch no longer suits the room, so that receive() subscribes again. A running
-  /// subscription's prefetch can't be changed, and a quorum queue drops a message that was delivered too often.
+  /// Cancels the subscription if its prefetch exceeds the room or could be doubled, so that receive() subscribes again.
+  /// A running subscription's prefetch can't be changed, and a quorum queue drops a message delivered too often.
   void cancel_if_prefetch_unsuitable() {
     if (may_have_delivery_limit_ &&
         (prefetch_count_ > store_capacity_left_ || 2 * prefetch_count_ <= wanted_prefetch()))
@@ -150,7 +155,8 @@ class AmqpConsumer final : public IConsumer {
   /// Only a queue that counts deliveries is cancelled, because a classic one may be deleted with its last consumer.
   void cancel_subscription() {
     if (!may_have_delivery_limit_ || prefetch_count_ == 0) return;
-    // What the queue has sent, and the channel has not passed on yet, would go back and count as delivered.
+    // First collect the messages that the prefetch still allows. Those that the queue has handed to the channel, but
+    // that have not been sent yet, would be requeued by the cancellation, and that counts against their delivery limit.
     for (const Countdown time{kShortWait};
          unacknowledged_.size() + received_messages_.size() < prefetch_count_ && !time.has_expired();) {
       const auto frame = connection_.next_frame(kShortWait / 2);
@@ -172,6 +178,7 @@ class AmqpConsumer final : public IConsumer {
       read_position_.subscribe(refusal.empty());
       position_search_deadline_.reset();
       if (refusal.empty()) return;
+      // It is no stream. The refusal names the queue's type, and any but a classic queue may count deliveries.
       may_have_delivery_limit_ = refusal.find("rabbit_classic_queue") == std::string::npos;
       open_channel();
     }
@@ -180,6 +187,7 @@ class AmqpConsumer final : public IConsumer {
     if (const std::string refusal = try_basic_consume({}); !refusal.empty()) throw TransportError(refusal);
   }
 
+  /// Takes the place of subscribing while there is no room. It counts the waiting messages for lag() and trouble().
   void query_queue_length() {
     const amqp_queue_declare_ok_t* queue =
         api_.amqp_queue_declare(connection_.state(), channel_, amqp_bytes_view(queue_), /*passive=*/1, 0, 0, 0, {});
@@ -206,7 +214,8 @@ class AmqpConsumer final : public IConsumer {
     connection_.require_rpc_reply(api_.amqp_channel_open(connection_.state(), channel_));
   }
 
-  /// Returns why the arguments are refused, which closes the channel, or nothing. Throws for other refusals.
+  /// Subscribes, and returns an empty text. If the broker refuses the `arguments`, which closes the channel, it returns
+  /// the reason instead. Any other refusal throws.
   std::string try_basic_consume(amqp_table_t arguments) {
     const std::uint16_t prefetch = wanted_prefetch();
     connection_.require_rpc_reply(api_.amqp_basic_qos(connection_.state(), channel_, 0, prefetch, 0));
@@ -231,13 +240,16 @@ class AmqpConsumer final : public IConsumer {
   }
 
   /// Finds out whether silence means that the queue is empty or that the broker is gone, by sending a harmless request
-  /// and waiting for the answer. Heartbeats would take a minute to tell.
+  /// and waiting for the answer. Heartbeats would take a minute to tell. If no message has come before the answer, the
+  /// queue is idle, which `read_position_` needs to know.
+  ///
+  /// While the position in a stream is uncertain, that verdict is put off for a second. A stream sends its messages
+  /// only after it has answered the subscription, and its replica may lag.
   void check_liveness_if_due() {
     if (!read_position_.is_position_uncertain())
       position_search_deadline_.reset();
     else if (!position_search_deadline_)
-      position_search_deadline_ =
-          Countdown{kShortWait};  // A stream sends after it has answered, and its replica may lag.
+      position_search_deadline_ = Countdown{kShortWait};
     if (!position_search_deadline_.value_or(next_liveness_check_).has_expired()) return;
     connection_.require_rpc_reply(api_.amqp_basic_qos(connection_.state(), channel_, 0, wanted_prefetch(), 0));
     next_liveness_check_ = Countdown{settings_.timeout};
@@ -261,6 +273,8 @@ class AmqpConsumer final : public IConsumer {
     return got_frame;
   }
 
+  /// Assembles messages in `partial_message_`. Each arrives as a method frame (basic.deliver), a header frame with the
+  /// properties and the body's size, and any number of body frames.
   void handle_incoming(const amqp_frame_t& frame) {
     if (frame.frame_type == AMQP_FRAME_METHOD) return handle_incoming(frame.payload.method);
     if (!partial_message_) return;
@@ -274,6 +288,8 @@ class AmqpConsumer final : public IConsumer {
     if (partial_message_->message.body.size() < partial_message_->bytes) return;
     IncomingMessage whole = std::move(*partial_message_);
     partial_message_.reset();
+    // A stream's message that is not passed on, such as one that was read before, is acknowledged at once, so that it
+    // does not use up the prefetch.
     if (whole.offset && !read_position_.accept_stream_message(whole.message, *whole.offset)) {
       if (!read_position_.needs_resubscribe())
         connection_.throw_on_error(api_.amqp_basic_ack(connection_.state(), channel_, whole.ack.tag, 0));
@@ -325,7 +341,7 @@ class AmqpConsumer final : public IConsumer {
   amqp_channel_t channel_{0};
   std::size_t prefetch_count_{0};  ///< The prefetch is 0 while there is no subscription.
   std::size_t store_capacity_left_{SIZE_MAX};
-  bool may_have_delivery_limit_{false};
+  bool may_have_delivery_limit_{false};        ///< The queue is neither a stream nor a classic queue.
   std::uint32_t messages_left_in_queue_{0};    ///< The number of messages left in the queue for lack of room.
   std::optional<std::uint32_t> queue_length_;  ///< The messages in the queue that no consumer has been sent yet.
   Countdown next_length_query_{Duration{0}};

@@ -1,5 +1,16 @@
-// Finds a consumer's position in a RabbitMQ stream again, and detects lost messages. amqp_read_position.hpp explains
-// how.
+// Finds a consumer's position in a RabbitMQ stream again after subscribing, and detects lost messages. For a plain
+// queue it only notices that the queue was deleted or replaced. It does no I/O: AmqpConsumer reports what arrives, and
+// subscribes anew at start() whenever needs_resubscribe() says so.
+//
+// RabbitMQ keeps no offset for an AMQP client, does not say when a stream was recreated, and sends nothing for an
+// offset beyond the end. So the store keeps a checkpoint with the offset and a fingerprint of the last message that was
+// read, and that message is searched for in these phases:
+// - `in_last_chunk`: subscribe at the stream's last chunk (batch of messages), which shows where the stream ends.
+// - `at_last_read_offset`: if that chunk begins after the message, subscribe at the message's own offset.
+// - `position_found`: pass on the messages that follow it.
+//
+// If another message has that offset, or the stream ends before it, the stream was recreated and is read from its
+// beginning. If the stream begins later, retention has removed messages. Both are reported as a Loss.
 
 #include "amqp/amqp_read_position.hpp"
 
@@ -10,6 +21,7 @@
 namespace waybill::brokers {
 
 AmqpReadPosition::AmqpReadPosition(const Settings& settings) : queue_(settings.options.text("queue")) {
+  // The checkpoint is `TYPE RECREATIONS FIRST_CONTACT_TIME SEEN_EMPTY NEXT_OFFSET FINGERPRINT`, or empty at first.
   std::string_view text = settings.checkpoint;
   queue_type_ = cut_word(text);
   queue_recreations_ = leading_number_or_zero(cut_word(text));
@@ -49,6 +61,7 @@ void AmqpReadPosition::note_queue_gone(const std::string& how) {
   queue_type_ = "gone";
 }
 
+/// Continues the search in another phase, which takes a new subscription.
 void AmqpReadPosition::move(SearchPhase phase) {
   search_phase_ = phase;
   needs_resubscribe_ = true;
@@ -69,7 +82,8 @@ bool AmqpReadPosition::accept_stream_message(Message& message, std::uint64_t off
   search_phase_ = SearchPhase::position_found;
   is_position_uncertain_ = false;
   if (offset < last_read_.next_offset) return false;
-  // Several queues may hold the messages of one exchange.
+  // The position must be unique among the messages of the exchange, which several queues may hold. So it includes the
+  // queue's name, and the count of recreations, after each of which the offsets begin anew.
   message.position =
       std::to_string(offset) + '-' + fingerprint_of({queue_, std::to_string(queue_recreations_), fingerprint});
   last_read_ = {offset + 1, std::move(fingerprint)};
@@ -82,14 +96,17 @@ bool AmqpReadPosition::matches_checkpoint(std::uint64_t offset, const std::strin
   const bool follows = offset >= last_read_.next_offset;
   const std::uint64_t gap = follows ? offset - last_read_.next_offset : 0;
   if (search_phase_ == SearchPhase::position_found) {
-    // The stream's own records have offsets, too. Whether the last message is still there tells the two apart.
+    // A gap may be a loss to retention, or just the stream's internal records, which have offsets too. Looking for the
+    // last message again tells the two apart: if it is still there, nothing after it was removed.
     if (has_fallen_behind_ && gap > 1) move(SearchPhase::at_last_read_offset);
     return !needs_resubscribe_;
   }
+  // The message is older than the last one that was read, so that one may still come.
   if (offset + 1 < last_read_.next_offset) {
     saw_offset_before_checkpoint_ = is_position_uncertain_ = true;
     return false;
   }
+  // The stream is a different one if it has skipped the last message's offset, or has another message there.
   if (follows ? saw_offset_before_checkpoint_ : fingerprint != last_read_.fingerprint)
     restart_from_beginning("was made anew");
   else if (follows && search_phase_ == SearchPhase::in_last_chunk)
@@ -113,6 +130,8 @@ void AmqpReadPosition::record_loss_and_skip_to(std::uint64_t offset) {
 void AmqpReadPosition::note_idle() {
   is_position_uncertain_ = false;
   if (!is_stream() || needs_resubscribe_) return;
+  // Silence shows that the stream is empty, unless the subscription began at a time (from=latest). After messages from
+  // before the checkpoint, it shows that the stream ends too early to be the same one.
   if (search_phase_ == SearchPhase::nothing_read_yet)
     was_stream_seen_empty_ = first_contact_time_ == 0;
   else if (search_phase_ == SearchPhase::in_last_chunk && saw_offset_before_checkpoint_)

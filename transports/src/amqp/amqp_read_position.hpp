@@ -65,21 +65,24 @@ class AmqpReadPosition {
 
   [[nodiscard]] bool matches_checkpoint(std::uint64_t offset, const std::string& fingerprint);
   void record_loss_and_skip_to(std::uint64_t offset);
+  /// Continues the search in another phase, which takes a new subscription.
   void move(SearchPhase phase);
   void restart_from_beginning(const std::string& how);
 
   std::string queue_;
-  std::string queue_type_;              ///< The kind is `stream`, `queue` or `gone`, or empty before the first contact.
-  std::uint64_t queue_recreations_{0};  ///< How often the queue was found to be recreated.
+  std::string queue_type_;               ///< `stream`, `queue` or `gone`, or empty before the first contact.
+  std::uint64_t queue_recreations_{0};   ///< How often the queue was found to be recreated.
   std::uint64_t first_contact_time_{0};  ///< With from=latest, it is the time of the first contact.
-  bool was_stream_seen_empty_{false};    ///< Its first message will have the offset 0.
+  /// The stream was empty before anything was read. So a first message with an offset above 0 is reported as a loss.
+  bool was_stream_seen_empty_{false};
   StreamPosition last_read_;
   StreamPosition last_acknowledged_;
   SearchPhase search_phase_{SearchPhase::nothing_read_yet};
   bool needs_resubscribe_{false};
   bool is_position_uncertain_{false};
   bool has_fallen_behind_{false};
-  bool saw_offset_before_checkpoint_{false};  ///< The last chunk has given messages from before the place.
+  /// This subscription has delivered messages that are older than the last one that was read.
+  bool saw_offset_before_checkpoint_{false};
   std::vector<Loss> losses_;
 };
 

@@ -37,6 +37,7 @@ bool is_amazon_host(std::string_view host) {
          std::ranges::any_of(kPartitions, [&](const AwsPartition& one) { return host.ends_with(one.domain); });
 }
 
+/// Returns whether the text is not empty, and has only letters, digits, `-` and `_`.
 bool is_plain_aws_name(std::string_view text) {
   static constexpr PlainCharacters kPlain("");
   return !text.empty() && std::ranges::all_of(text, [](char c) { return kPlain.has(c) && c != '.' && c != '~'; });
@@ -62,6 +63,7 @@ bool has_account_and_name(std::string_view path) {
   return is_plain_aws_name(detail::cut_word(path, '/')) && !path.empty() && path.find('/') == std::string_view::npos;
 }
 
+/// If the text is an ARN such as `arn:aws:sqs:REGION:ACCOUNT:NAME`, throws a ConfigError with the URL to write instead.
 void throw_if_sqs_or_sns_arn(std::string_view arn) {
   const std::vector<std::string_view> parts = detail::split_at(':', arn);
   if (parts.size() != 6 || parts[0] != "arn" || (parts[2] != "sqs" && parts[2] != "sns")) return;
@@ -120,6 +122,7 @@ Address address_of(Service service, const Settings& settings) {
   return {service, server + "/", region};
 }
 
+// Throws a ConfigError with the right URL if a destination is an ARN or a queue's https: URL, as AWS shows them.
 void refuse_pasted_address(std::string_view text, const TransportRegistry& registry) {
   const Url url = Url::parse(text);
   if (url.scheme == "arn" && !registry.knows("arn")) throw_if_sqs_or_sns_arn("arn:" + url.path);

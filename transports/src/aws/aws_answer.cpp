@@ -82,6 +82,11 @@ std::map<std::string, std::optional<AwsError>> parse_batch_results(std::string_v
   return results;
 }
 
+// Decides what an error means for the events, by parts of its code, since SQS and SNS spell their codes differently:
+// - `no_topic`: this queue or topic takes nothing now, and its events wait.
+// - `no_broker`: no request can succeed, because of the credentials or the clock.
+// - `rejected`: AWS will never take this entry.
+// - `suspect`: the whole request was refused because of some entry, so each is sent again alone.
 ErrorClassification classify_aws_error(const AwsError& refusal) {
   using Kind = Receipt::Kind;
   const std::string code = detail::folded(refusal.code);

@@ -1,4 +1,8 @@
 // Gets AWS credentials from the URL, a profile, the environment, STS (web identity) or a metadata service.
+//
+// fetch_credentials(), at the end, has the order in which they are tried. A metadata service is asked only if the URL's
+// option `metadata` says so. The helpers throw ConfigError for every failure, even of the network. At startup that
+// refuses the URL, whereas fetch_credentials() turns it into a TransportError, so that events wait.
 
 #include "aws/aws_credentials.hpp"
 
@@ -20,7 +24,8 @@
 namespace waybill::brokers::aws {
 namespace {
 
-/// Secrets that were made with `echo` end in a line feed. One in the middle would end the header that carries them.
+/// Trims a key or token, since one that was written with `echo` ends in a line feed. Throws if it has other control
+/// characters or is not ASCII: a line feed in the middle would end the HTTP header that carries it.
 std::string validated_header_value(std::string_view text, const std::string& source) {
   text = detail::trim(text);
   if (!std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; }))
@@ -81,7 +86,8 @@ struct CredentialService {
   Countdown deadline;
   bool bypasses_proxy{false};  ///< A proxy would reach its own metadata service, so none is used.
 
-  /// Returns the body of a successful answer. `secret` is the one that the request carries.
+  /// Returns the body of a successful answer. `secret` is the one that the request carries, which is masked if an error
+  /// answer quotes it.
   [[nodiscard]] std::string send_request(const char* method, transports::Request request,
                                          std::string_view secret) const {
     HttpOptions options;
@@ -89,6 +95,7 @@ struct CredentialService {
     options.concurrency = 1;
     options.connect_timeout = deadline.left();
     options.ca_file = environment_variable("AWS_CA_BUNDLE");
+    // The client uses no proxy while it has an address filter, so it gets one that refuses nothing.
     if (bypasses_proxy) options.refuse_address = [](std::string_view) { return std::string{}; };
     transports::HttpClient client(options);
     request.wants_body = true;
@@ -103,7 +110,8 @@ struct CredentialService {
     throw ConfigError(name + " answered " + answer.shown());
   }
 
-  /// They are renewed by the middle of their life, which leaves time for an outage of the issuer.
+  /// Reads temporary credentials, whose session token is in the field `token_field`. They are renewed by the middle of
+  /// their life, which leaves time for an outage of the issuer.
   [[nodiscard]] Credentials parse_credentials(std::string_view answer, const std::string& token_field) const {
     Credentials found{response_field(answer, "AccessKeyId"), response_field(answer, "SecretAccessKey"),
                       response_field(answer, token_field)};

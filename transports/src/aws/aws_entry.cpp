@@ -1,4 +1,8 @@
 // Converts a message into an entry of an SQS or SNS batch request, within the limits of those services.
+//
+// AWS takes only text as a body, and ten attributes. So a body that is binary or empty is encoded, and the attribute
+// `waybill-encoding` says how. The headers that the URL's option `attributes` lists become attributes of their own, and
+// all others go into `waybill-headers` as one JSON object.
 
 #include "aws/aws_entry.hpp"
 
@@ -18,7 +22,8 @@ constexpr std::string_view kOtherHeadersAttribute = "waybill-headers";
 constexpr std::string_view kBodyEncodingAttribute = "waybill-encoding";
 constexpr std::size_t kMaxUserChosenAttributes = 8;  // The two above make it ten.
 
-/// SQS takes the characters of XML 1.0 and no empty text. SNS is held to the same, since it passes messages to queues.
+/// SQS takes no empty text, and only the characters of XML 1.0, which exclude U+FFFE, U+FFFF and most control
+/// characters. SNS is held to the same, since it passes messages to queues.
 bool is_valid_sqs_text(std::string_view text) {
   const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n' && c != '\r'; };
   return !text.empty() && std::ranges::none_of(text, is_control) && utf8_length(text) &&

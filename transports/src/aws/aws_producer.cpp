@@ -1,4 +1,7 @@
 // The producer for Amazon SQS and SNS. It groups messages into batch requests of up to ten entries.
+//
+// send() only adds a message to an unsent batch for its queue or topic. collect() starts the HTTP requests and turns
+// their answers into one receipt for each message. An entry's id in a request is the message's tag.
 
 #include "aws/aws_producer.hpp"
 
@@ -74,7 +77,7 @@ class BatchProducer final : public IProducer {
     }
     receipts.insert(receipts.end(), receipts_.begin(), receipts_.end());
     receipts_.clear();
-    // The other requests were waited for, since giving them up would repeat their messages.
+    // Throw only when the other requests have ended. Giving them up would send their messages twice.
     if (!connection_error_.empty() && in_flight_.empty()) throw TransportError(connection_error_);
   }
 
@@ -82,10 +85,10 @@ class BatchProducer final : public IProducer {
 
  private:
   struct Batch {
-    std::string path;
+    std::string path;  ///< `ACCOUNT/NAME` of the queue or topic.
     std::vector<Entry> entries{};
     std::size_t bytes{0};
-    Credentials signed_with{};
+    Credentials signed_with{};  ///< Kept to mask them in an error answer, even after a renewal.
   };
 
   /// If this fails, the old credentials serve until AWS refuses them. The next producer then reports the failure.

@@ -1,5 +1,13 @@
 // Converts events to broker messages, in each format that the URL option `mode` offers, and reads a CloudEvent back
 // from a message in binary mode. A "binding" is CloudEvents' term for the way a protocol carries an event.
+//
+// The formats are:
+// - `binary`: the payload is the body, and each CloudEvents attribute is a header with the binding's prefix.
+// - `structured`: the body is the whole CloudEvent as JSON.
+// - `minimal`: the payload and one header `id`, to save bytes.
+// - `debezium` and `debezium-json`: what Debezium's outbox router writes with StringConverter or JsonConverter.
+//
+// A store's origin is its id, by which receivers tell the events of different senders apart.
 
 #include "broker/binding.hpp"
 
@@ -65,7 +73,8 @@ std::string key_template_of(const Broker& broker, const Settings& settings) {
   return text;
 }
 
-/// Undoes the quoting of a column's text that was not JSON. A string whose content is JSON can't have come about that
+/// Returns the payload as it stood in the table's column, which is what Debezium sends. A text that was not JSON has
+/// been quoted to make it a payload, and this undoes that. A string whose content is JSON can't have come about that
 /// way, so it was in the column with its quotes.
 std::string original_column_text(const std::string& payload) {
   if (!payload.starts_with('"') || !payload.ends_with('"') || json_fault(payload)) return payload;
@@ -73,7 +82,8 @@ std::string original_column_text(const std::string& payload) {
   return json_fault(text) ? text : payload;
 }
 
-/// Returns whether the event's table has said that its aggregate_id is a number, which a text like `7` can't tell.
+/// Returns whether the aggregate_id came from a numeric column. A text like `7` can't tell that, so the mapping of the
+/// table notes it among the event's headers.
 bool has_numeric_key(const Event& event) {
   if (!event.event_headers || json_fault(event.aggregate_id)) return false;
   const std::string name{detail::kKeyTypeHeader};
@@ -98,6 +108,8 @@ MessageWriter::MessageWriter(const Broker& broker, const Settings& settings)
       key_template_(key_template_of(broker, settings)),
       id_template_(broker.id_option.empty() ? "{event_no}" : template_in_option(settings, broker.id_option)) {}
 
+// Returns which fields of an event choose its topic and routing key. Events that agree in those share an endpoint,
+// which the relay can pause by itself.
 EndpointFields MessageWriter::fields() const {
   return {address_uses_placeholder("{topic}"), address_uses_placeholder("{event_type}"),
           address_uses_placeholder("{routing_key}")};
@@ -155,8 +167,8 @@ void MessageWriter::put_minimal(const Event& event, std::string_view origin, Mes
   if (binary) put_content_type(std::move(binary->content_type), message);
 }
 
-/// The JsonConverter takes key and payload for the strings that they are to Debezium, and so quotes both. A key
-/// from an integer column is a number.
+/// Writes the payload, with the event number in the header `id`. To Debezium, key and payload are strings, so its
+/// JsonConverter quotes both, even a payload that is JSON. Only a key from an integer column stays a number.
 void MessageWriter::put_as_debezium(const Event& event, Message& message) const {
   message.headers.emplace_back("id", event.event_no);
   std::optional<BinaryBody> binary = binary_body(event.event_payload);
@@ -175,7 +187,8 @@ void MessageWriter::put_content_type(std::string type, Message& message) const {
     message.headers.emplace_back(binding_.content_type, std::move(type));
 }
 
-/// Turns the attributes that stand in the message's headers into the binding's.
+/// Takes a message whose headers are bare CloudEvents attributes, and gives them the binding's prefix and encoding.
+/// `datacontenttype` becomes the protocol's own content type.
 void MessageWriter::attributes_to_binding_headers(Message& message) const {
   const auto found = header_named(message.headers, "datacontenttype");
   std::string type = std::move(found->second);
@@ -198,7 +211,7 @@ void MessageWriter::put_event_headers(const Event& event, Message& message) cons
       continue;
     if (json == "null" || same_header_name(name, binding_.content_type)) continue;
     if (mode_ == Mode::binary && !attribute_named_by(binding_, name).empty()) continue;
-    // The attribute holds the event number.
+    // In Debezium's formats, the header `id` holds the event number.
     if (mode_ != Mode::binary && mode_ != Mode::structured && name == "id") continue;
     std::string value = json.starts_with('"') ? json_unquote(json) : std::string{json};
     if (printable_line(value) == value) message.headers.emplace_back(std::move(name), std::move(value));
@@ -213,6 +226,8 @@ std::vector<Message> messages_of(const Broker& broker, const Url& url, std::span
   return messages;
 }
 
+// Returns nullopt unless the message is a CloudEvent in binary mode: it has a `specversion` header, and its content
+// type is not that of structured mode.
 std::optional<NewEvent> binary_event(const Binding& binding, const Message& message) {
   const std::string_view type = content_type_of(binding, message);
   std::vector<Attribute> attributes;

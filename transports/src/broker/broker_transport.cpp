@@ -1,9 +1,10 @@
 // The transport that all message brokers share. It decides what is sent when, and turns the broker's answers to
 // messages ("receipts") into the outcomes of events. A broker's own client (IProducer) only speaks the protocol.
 //
-// Events come from the relay's window of claimed events (IWindow in waybill/sender.hpp). To "put back" an event
-// returns it to that window without an outcome. A "follower" is the next event of an aggregate that has one in
-// flight.
+// Events come from the relay's window of claimed events (IWindow in waybill/sender.hpp), and the relay calls advance()
+// again and again. To "put back" an event returns it to that window without an outcome. A "follower" is the next event
+// of an aggregate that has one in flight. An "endpoint" is one address, such as a topic, which the relay can pause
+// alone. A "hold" is the client's word that the broker is alive, but keeps receipts back for now.
 
 #include <algorithm>
 #include <map>
@@ -76,8 +77,8 @@ class BrokerTransport final : public ITransport, private ISender {
     Time sent_at;
     Time deadline;
     bool is_sent{false};  ///< If false, it waits until the receipts of `awaiting_late_receipt_` have come.
-    std::string
-        name{};  ///< Its key for LateReceipts. It is set in `awaiting_late_receipt_`, where the pointers dangle.
+    /// Its key for LateReceipts. It is set in `awaiting_late_receipt_`, where `delivery` and `endpoint_entry` dangle.
+    std::string name{};
   };
   using InFlightMessages = std::map<std::size_t, InFlightMessage>;  ///< By tag, so the oldest is first.
 
@@ -109,6 +110,7 @@ class BrokerTransport final : public ITransport, private ISender {
 
   [[nodiscard]] Hold hold() const { return connector_.client()->hold(); }
 
+  /// No event begins once the oldest message is overdue or near its deadline, since giving up on it ends them all.
   [[nodiscard]] bool may_begin_next_event(Time now) const {
     if (in_flight_.empty()) return true;
     const InFlightMessage& oldest = in_flight_.begin()->second;
@@ -190,6 +192,7 @@ class BrokerTransport final : public ITransport, private ISender {
     auto& [tag, pending] = *in_flight_.emplace_hint(
         in_flight_.end(), next_tag_++,
         InFlightMessage{&delivery, std::move(message), endpoint_entry, now, now + delivery.budget});
+    // Connect only now that the message counts as in flight, so that a failure to connect becomes its outcome.
     if (in_flight_.size() == 1) {
       idle_close_excused_until_ = connector_.client() != nullptr ? now + timeout_ / 4 : Time{};
       connector_.connect(delivery.budget);
@@ -213,6 +216,7 @@ class BrokerTransport final : public ITransport, private ISender {
     if (!handle_collected_receipts()) return;
     if (is_delivery_interrupted()) return disconnect_and_end_all(Outcome::not_attempted("the relay stopped"));
     if (in_flight_.empty()) return;
+    // The late receipts have all come. The event that waited for them is put back, and is sent at its next turn.
     if (awaiting_late_receipt_.empty() && !in_flight_.begin()->second.is_sent)
       return put_back(extract_in_flight_messages());
     if (hold() == Hold::quota)
@@ -220,7 +224,7 @@ class BrokerTransport final : public ITransport, private ISender {
     if (Clock::now() >= give_up_at()) end_overdue_deliveries();
   }
 
-  /// Returns false if one of them says that the broker takes nothing, which ends the connection.
+  /// Processes `receipts_`. Returns false if one of them says that the broker takes nothing, which ends the connection.
   bool handle_collected_receipts() {
     if (receipts_.empty()) return true;
     const Time now = Clock::now();
@@ -335,6 +339,9 @@ class BrokerTransport final : public ITransport, private ISender {
     return std::min(in_flight_.begin()->second.deadline, std::max(overdue_at(), quiet));
   }
 
+  /// Gives up on all messages in flight. Those that still have time are put back, and the others get an outcome.
+  /// `is_silent` means that the broker's timeout has passed. `lacked_time` means that receipts did come, but the oldest
+  /// message spent most of its budget behind others, so the broker is not to blame.
   void end_overdue_deliveries() {
     const Time now = Clock::now();
     const InFlightMessage& oldest = in_flight_.begin()->second;
@@ -387,7 +394,7 @@ class BrokerTransport final : public ITransport, private ISender {
 
   // The end of a connection
 
-  /// With nothing in flight nothing is lost: the next message gets a new connection.
+  /// Puts the messages in flight back for a new connection, or ends them as unavailable if this looks like an outage.
   void handle_connection_loss(const std::string& reason) {
     const Time now = Clock::now();
     // The oldest message stands for all. A failure to connect is an outage at once.
@@ -423,7 +430,8 @@ class BrokerTransport final : public ITransport, private ISender {
   /// `isolated`.
   enum class SendMode { shared, draining, isolated };
 
-  InFlightMessages in_flight_;  ///< The client may refer to the messages, so they end after the connector.
+  /// It is declared before `connector_`, so that the messages outlive the client, which may refer to them.
+  InFlightMessages in_flight_;
   /// Messages that were sent, but whose events have gone back to the store. Until their receipts have come, one event
   /// waits and nothing is sent.
   InFlightMessages awaiting_late_receipt_;
@@ -431,7 +439,7 @@ class BrokerTransport final : public ITransport, private ISender {
   const MessageWriter writer_;
   const EndpointFields endpoint_fields_{writer_.fields()};
   const Duration timeout_{connector_.settings().timeout};
-  std::function<transports::StoreIdentity()> read_identity_;  ///< It is empty once that is known.
+  std::function<transports::StoreIdentity()> read_identity_;  ///< It is empty once `identity_` has been read.
   transports::StoreIdentity identity_;
 
   IWindow* window_{nullptr};
@@ -449,11 +457,11 @@ class BrokerTransport final : public ITransport, private ISender {
   bool reported_partition_outage_{false};
 
   Time last_receipt_at_{};
-  Time last_gave_up_waiting_at_{};  ///< An event last gave up waiting for `awaiting_late_receipt_` then.
+  Time last_gave_up_waiting_at_{};  ///< When keep_for_late_receipts() last ran.
   Time receipt_timer_start_{};
-  Clock::duration
-      longest_receipt_wait_{};       ///< The longest that a receipt was waited for, since `receipt_timer_start_`.
-  Time idle_close_excused_until_{};  ///< A connection that the broker closed while it was idle fails before this time.
+  Clock::duration longest_receipt_wait_{};  ///< The longest wait for a receipt since `receipt_timer_start_`.
+  /// A connection that fails before this time was probably closed by the broker while it was idle, which is no outage.
+  Time idle_close_excused_until_{};
 };
 
 }  // namespace

@@ -35,12 +35,15 @@ class Connector {
   /// These apply to later connections.
   void set_reader(std::string name) { settings_.reader = std::move(name); }
   void set_checkpoint(std::string text) { settings_.checkpoint = std::move(text); }
-  /// Returns nullptr while there is no connection.
+  /// Returns nullptr while there is no connection. An attempt's client counts only once connect() has joined its
+  /// thread.
   [[nodiscard]] Client* client() const { return attempt_ && !thread_.joinable() ? attempt_->client.get() : nullptr; }
 
-  /// Returns the client, after connecting if necessary. Throws TransportError.
+  /// Returns the client, after connecting if necessary, for which it waits no longer than `most`. Throws
+  /// TransportError.
   Client& connect(Duration most = Duration::max()) {
     if (client() != nullptr) return *client();
+    // Begin a new attempt if there is none, if the last one has failed, or if it has been running for too long.
     if (!attempt_ || (attempt_ends_within(Duration{0}) ? !attempt_->client : attempt_deadline_.has_expired())) begin();
     // The connector waits a little longer than the client, whose own error says more.
     if (!attempt_ends_within(std::min<Duration>(most, settings_.connect_timeout + std::chrono::milliseconds{500})))
@@ -67,6 +70,8 @@ class Connector {
  private:
   static constexpr Role kRole = std::is_same_v<Client, IProducer> ? Role::producer : Role::consumer;
 
+  /// The state that is shared with the connecting thread, which keeps it alive if the attempt is abandoned. It also
+  /// owns the client afterwards, and the settings to which that refers.
   struct ConnectAttempt {
     Settings settings;
     std::unique_ptr<Client> client{};
@@ -88,8 +93,9 @@ class Connector {
     attempt_.reset();
   }
 
-  /// A consumer that closes talks to its broker, and librdkafka can wait for ever in that. One that is late is left
-  /// behind. That would not do for a producer, which must be gone before the messages that it refers to.
+  /// Destroys a consumer on another thread, and abandons that thread if it takes too long. A consumer that closes talks
+  /// to its broker, and librdkafka can wait for ever in that. A producer can't be abandoned in this way, because it
+  /// must be gone before the messages that it refers to.
   void close_with_timeout() {
     try {
       attempt_->end = {};

@@ -1,5 +1,8 @@
 // Turns a broker's message that is not a CloudEvent into an event. Templates such as {header.id} fill the event's
 // columns, with defaults for plain messages, for Debezium's outbox router and for Waybill's `mode=minimal`.
+//
+// In a template, {a|b} is the first of those values that is not empty. The URL's option `accept` chooses the defaults,
+// and the options `number`, `type`, `aggregate_type` and `aggregate_id` each replace one of them.
 
 #include "waybill/transports/message_mapping.hpp"
 
@@ -25,7 +28,8 @@ namespace {
 constexpr std::size_t kMaxTopicCharacters = 128;
 constexpr std::string_view kDebeziumTopicPrefix = "outbox.event.";
 
-/// Names a column of the event, and the templates that fill it unless its option is given.
+/// A column of the event, the URL option that gives its template, and its default templates: for any message, for
+/// accept=debezium and for accept=minimal.
 struct MappedColumn {
   std::string_view option;
   std::string EventContent::*column;
@@ -50,6 +54,8 @@ bool is_readable_text(std::string_view bytes) {
   return utf8_length(bytes).has_value() && std::none_of(bytes.begin(), bytes.end(), is_control);
 }
 
+/// Makes the event's JSON payload from a body of this content type. Without a type, the body counts as JSON if it
+/// parses, as plain text if it is readable, and otherwise as bytes.
 std::string payload_of_body(std::string_view type, std::string_view body) {
   constexpr std::string_view kUtf8ByteOrderMark = "\xEF\xBB\xBF";
   const bool may_be_json = type.empty() || is_json_type(type);
@@ -59,7 +65,8 @@ std::string payload_of_body(std::string_view type, std::string_view body) {
   return payload_of(type.empty() && is_readable_text(body) ? "text/plain; charset=utf-8" : type, body);
 }
 
-/// Kafka Connect's JsonConverter quotes a text, and with schemas.enable wraps it as {"schema":…,"payload":…}.
+/// Undoes Kafka Connect's JsonConverter, which quotes a text, and with schemas.enable wraps it as
+/// {"schema":…,"payload":…}. A body keeps its quotes if the text in them is not JSON, so that it stays a valid payload.
 std::string unwrap_json_converter(const std::string& bytes, bool is_body) {
   if (json_fault(bytes)) return bytes;
   std::string_view json = detail::trim(bytes);
@@ -78,7 +85,8 @@ Message without_json_converter_quoting(Message message) {
   return message;
 }
 
-/// A protocol without headers has the id of `mode=minimal` at the end of the topic.
+/// MQTT 3.1.1 has no headers, so there the id of `mode=minimal` is the topic's last level, as in
+/// `readings/17~device-7`. This moves it into the header `id`.
 Message with_id_as_header(Message message) {
   const auto is_id = [](const auto& header) { return header.first == "id"; };
   const std::size_t mark = message.topic.rfind(kOriginSeparator);
@@ -89,8 +97,9 @@ Message with_id_as_header(Message message) {
   return message;
 }
 
-/// Cuts the origin off an id of `mode=minimal`, and names it as the event's sender. As a source it keeps equal readings
-/// of two senders apart, which would otherwise count as one event that came by two paths.
+/// An id of `mode=minimal` is `EVENT_NO~ORIGIN`, where the origin is the id of the sending store. This cuts the origin
+/// off, and records it as the event's sender. It also becomes the event_source, since equal readings of two senders
+/// would otherwise count as one event that came by two paths.
 void move_origin_from_id_to_event(std::string& id, NewEvent& event) {
   const std::size_t mark = id.rfind(kOriginSeparator);
   if (mark == std::string::npos || mark == 0) return;
@@ -158,7 +167,7 @@ struct MessageMapping::Rules {
   bool debezium{false};
   bool minimal{false};
   std::vector<MessageTemplate> templates{};  ///< They are in the order of kMappedColumns.
-  std::vector<bool> given{};
+  std::vector<bool> given{};                 ///< For each template, whether the URL has given it.
 };
 
 MessageMapping::MessageMapping(const Broker& broker, const Url& url) {
@@ -201,10 +210,13 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
     const MappedColumn& mapped = kMappedColumns[at];
     const bool is_number = mapped.column == &EventContent::event_no;
     std::string value = rules.templates[at].fill(plain, event.event_payload);
+    // A value that the user asked for must be there, and so must the id in the two formats that have one. Anything else
+    // falls back to a stand-in.
     if (value.empty() && (rules.given[at] || ((rules.debezium || rules.minimal) && is_number)))
       throw InvalidEvent(std::string{mapped.option}, std::string{mapped.option} + "=" + rules.templates[at].text() +
                                                          ": the message has no such value");
     if (value.empty()) value = is_number ? spare_number : "message";
+    // Debezium's router names its topics `outbox.event.AGGREGATE_TYPE`, of which only the last part is of use.
     if (rules.debezium && !rules.given[at] && value == plain.topic && value.starts_with(kDebeziumTopicPrefix) &&
         value.size() > kDebeziumTopicPrefix.size())
       value.erase(0, kDebeziumTopicPrefix.size());
@@ -215,13 +227,15 @@ NewEvent MessageMapping::event_of(const Message& message, std::string_view spare
   return event;
 }
 
-// An event that Waybill sent has a receipt in its remark, and what it lacks was left out on purpose.
+// Fills in what a CloudEvent lacks from the message that carried it, and returns whether it has changed. An event with
+// a remark was sent by Waybill, and what that lacks was left out on purpose.
 bool add_address(NewEvent& cloudevent, const Message& message) {
   if (cloudevent.remark) return false;
   const auto address = [&] { return std::tuple{cloudevent.topic, cloudevent.routing_key, cloudevent.aggregate_id}; };
   const auto before = address();
   if (!cloudevent.topic) cloudevent.topic = topic_column_value(message.topic);
   if (!cloudevent.routing_key) cloudevent.routing_key = topic_column_value(message.routing_key);
+  // A CloudEvent that names no aggregate was parsed as an aggregate of its own. The message's key is a better one.
   const bool is_own_aggregate =
       cloudevent.aggregate_id == cloudevent.event_no && cloudevent.aggregate_type == cloudevent.event_source;
   if (is_own_aggregate && !message.key.empty()) cloudevent.aggregate_id = truncate_with_hash(as_text(message.key));

@@ -1,4 +1,7 @@
 // Parses and fills templates such as `{header.id}` or `{body.order.id}`, which take values from a received message.
+//
+// `{topic.1}` is the topic's second level, and `{body.items.0}` the first element of an array. `{key|topic}` is the
+// first of those values that is not empty. If a placeholder has no value, the whole template yields an empty text.
 
 #include "broker/message_template.hpp"
 

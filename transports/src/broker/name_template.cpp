@@ -26,11 +26,14 @@ std::string stable_id_from_log(const Event& event) {
   return microseconds_of(event.create_time) + '-' + detail::hex_digits(detail::fnv1a(content));
 }
 
-/// The name is the same for all attempts at one delivery, and differs when the event is sent again on purpose. So it
-/// has only what was recorded before the first attempt, and outlasts a crash:
+/// Returns the value of {delivery}, by which a broker can drop duplicates. It is the same for all attempts at one
+/// delivery, and differs when the event is sent again on purpose. So it consists of the row's id and of what was
+/// recorded before the first attempt, and outlasts a crash:
 /// - for a route, the published_time, which no attempt changes but the one that succeeds;
 /// - for a subscription, its id and the time of queueing, which come as `subscription ID-TIME` in locked_by.
-/// A store that is refilled gives other row ids and times of queueing at each start, so those are left out.
+///
+/// A store that `is_refilled` is filled anew from a database's log at each start. Its row ids and times of queueing
+/// differ each time, so those are left out.
 std::string stable_delivery_id(const Event& event, bool is_refilled) {
   constexpr std::string_view kOfSubscription = "subscription ";
   std::string name = is_refilled ? stable_id_from_log(event) : std::to_string(event.id);

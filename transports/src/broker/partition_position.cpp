@@ -1,4 +1,13 @@
 // Writes and parses a consumer's position in Kafka partitions or RocketMQ queues as the text of a checkpoint.
+//
+// The first line names the owner, such as a consumer group. Each topic then has a line with its name, followed by an
+// indented one for each partition: its number, the word `waybill`, the next offset, and optionally the offset and the
+// Message::position of the last message that was read. That message shows later whether the topic was recreated.
+//
+//   billing
+//   orders
+//    0 waybill 42 41 POSITION
+//    1 waybill -1
 
 #include "broker/partition_position.hpp"
 
@@ -36,7 +45,6 @@ std::optional<PartitionPosition> PartitionPosition::parse(std::string_view text)
   return place;
 }
 
-// The text has the owner's line, and then for each name a line followed by an indented one for each of its places.
 std::string format_partition_checkpoint(const PositionsByTopic& places, std::string_view owner) {
   std::string text = std::string{owner} + '\n';
   for (const auto& [name, numbered] : places) {

@@ -114,7 +114,7 @@ Settings settings_of(const Broker& broker, Role role, const Url& url) {
   const auto lacking = [&](const std::string& what) {
     std::string_view usage = sends ? broker.producer.usage : broker.consumer.usage;
     if (const std::size_t login = usage.find("@]"); login != std::string_view::npos)
-      usage.remove_prefix(login + 2);  // it would be redacted
+      usage.remove_prefix(login + 2);  // Leave out `[USER@]`, which would be redacted like a real login.
     return ConfigError("'" + url.redacted() + "' names no " + what + "; write " + url.scheme + "://" +
                        std::string{usage});
   };

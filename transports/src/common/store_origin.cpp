@@ -1,4 +1,6 @@
 // Creates and reads a store's origin: the random id by which receivers tell its events from those of other stores.
+//
+// The origin is kept in a note, which is a row of the store's table of metadata.
 
 #include "common/store_origin.hpp"
 
@@ -19,7 +21,8 @@ void create_random_origin(IEventRepository& store) {
   if (auto* shared = dynamic_cast<IOriginStore*>(&store)) return notes::kOrigin.add(*shared, name);
   static std::mutex workers;
   const std::lock_guard lock(workers);
-  // A decorated store comes here too, so the lock alone would not keep another process's origin.
+  // The lock serializes only this process's threads. A shared store behind a decorator fails the cast above and comes
+  // here too, so add() also writes only if the note is still empty.
   if (!notes::kOrigin.exists(store)) notes::kOrigin.add(store, name);
 }
 
@@ -33,6 +36,9 @@ std::string store_origin(IEventRepository& store) {
 
 namespace transports {
 
+// Returns a function that reads the store's identity at its first call, and remembers it. The identity is the origin,
+// and whether the store is refilled from a log at each start. If `open_store` is a relay's TransportStore, all of that
+// relay's transports share the remembered value, so that only one of them has to read it.
 std::function<StoreIdentity()> store_identity_reader(const OpenContext& context) {
   if (!context.open_store) return {};
   const auto* const of_relay = context.open_store.target<detail::TransportStore>();

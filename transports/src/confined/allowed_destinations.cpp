@@ -3,6 +3,9 @@
 //
 // Globs are compared with a URL part by part (scheme, host, port, path), so that no `*` runs from one part into the
 // next.
+//
+// A glob is parsed into a Url, called a "pattern", in which port 0 stands for `:*`. The destination, in canonical form,
+// is called the "place". Both refusal() functions return why a destination is not allowed, or an empty text if it is.
 
 #include <algorithm>
 #include <utility>
@@ -34,7 +37,7 @@ Url canonical_location(Url url) {
   return url;
 }
 
-/// Resolvers read 2130706433, 127.1 and 0x7f.1 as addresses, and not all alike.
+/// Recognizes hosts such as 2130706433, 127.1 and 0x7f.1. Resolvers read those as IP addresses, and not all alike.
 bool is_nonstandard_ip_notation(const std::string& host) {
   const std::string label = host.substr(host.rfind('.') + 1);
   const bool is_number = label.starts_with("0x") || label.find_first_not_of("0123456789") == std::string::npos;
@@ -60,6 +63,7 @@ std::string_view invalid_glob_reason(const Url& given, const Url& pattern) {
 Url parse_destination_glob(const std::string& glob) {
   std::string text = glob;
   std::string_view fault = "write *, https://*.example.com, http://HOST:PORT/PATH/* or exec:PROGRAM";
+  // The URL parser takes only numbers as ports, so `:*` becomes `:0`.
   if (const std::size_t host = text.find("://"); host != std::string::npos) {
     const std::size_t end = std::min(text.find('/', host + 3), text.size());
     if (text.compare(end - 2, 2, ":*") == 0) text[end - 1] = '0';
@@ -67,7 +71,7 @@ Url parse_destination_glob(const std::string& glob) {
   try {
     const Url given = Url::parse(text);
     Url pattern = canonical_location(given);
-    // HOST:PORT parses as a scheme and a path.
+    // A glob like `example.com:8080/x` parses too, with the host as its scheme and a path that begins with the port.
     const bool lacks_scheme =
         !given.has_authority && !given.path.empty() &&
         given.path.find_first_not_of("0123456789*") >= std::min(given.path.find('/', 1), given.path.size());
@@ -78,7 +82,8 @@ Url parse_destination_glob(const std::string& glob) {
   throw ConfigError("bad glob of destinations '" + printable_line(redact_url(glob)) + "': " + std::string{fault});
 }
 
-/// A placeholder may become anything, so it becomes a character that only a `*` matches.
+/// Replaces each placeholder, such as {topic}, by `?`. It may become anything, so only a `*` may match it, and no
+/// pattern's path has a `?`.
 std::string path_with_placeholders_masked(std::string path) {
   if (path.empty()) path = "/";
   for (std::size_t at = 0; (at = path.find('{', at)) != std::string::npos;)
@@ -86,7 +91,8 @@ std::string path_with_placeholders_masked(std::string path) {
   return path;
 }
 
-/// Decodes only the escapes that every server decodes: `%2F` is sent as it is, and many do not take it for `/`.
+/// Returns the path with only those escapes decoded that every server decodes. Reserved characters stay escaped: `%2F`
+/// is sent as it is, and many servers do not take it for `/`. `at` walks the written path, and `byte` the decoded one.
 std::string path_as_sent(const Url& url) {
   const std::string& written = url.written_path();
   if (written == url.path) return written;
@@ -164,6 +170,8 @@ std::string AllowedDestinations::refusal(const Url& url, std::string_view addres
   const auto real = transports::parse_ip_address(address);
   if (!real) return url.host + " leads to something that is not an IP address";
   const Url place = canonical_location(url);
+  // `direct` is the destination with its resolved address as the host. So a pattern that names an IP address also
+  // allows the host names that lead there.
   Url direct = place;
   direct.host = real->text;
   const auto reaches = [&](const Url& one) {

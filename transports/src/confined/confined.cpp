@@ -22,10 +22,10 @@ constexpr std::string_view kHarmlessOptions =
     " in_flight tls exchange routing_key key compression tombstones sasl retain no_subscriber message_id tag"
     " heartbeat required quorum replicas resend ";
 
-/// Each is a socket of the relay, which has about a thousand for all destinations.
+/// Limits the option `concurrency`. Each request takes a socket, and all destinations share about a thousand.
 constexpr std::int64_t kMaxAllowListedConcurrency = 64;
 
-/// The relay's other variables may hold its passwords.
+/// The variables that an `exec:` program inherits. The relay's other variables may hold its passwords.
 constexpr const char* kAllowListedEnvVariables = "PATH,LANG,LC_*,TZ";
 
 void require_harmless_options(const Url& url) {

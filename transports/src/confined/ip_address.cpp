@@ -25,7 +25,8 @@ struct CidrBlock {
   }
 };
 
-// In both tables the first block that fits decides, and the last fits all.
+// A row has the leading bytes of the network's address, and the prefix length: {{172, 16}, 12} is 172.16.0.0/12. In
+// both tables the first block that fits decides, and the last fits all.
 constexpr auto kIpv4Blocks = std::to_array<CidrBlock>({
     {{100, 100, 100, 200}, 32, AddressKind::special},  // Alibaba Cloud's metadata
     {{168, 63, 129, 16}, 32, AddressKind::special},    // Azure's host

@@ -46,6 +46,7 @@ HandlerRelay::HandlerRelay(Store store, HandlerRelayOptions options)
     : store_(std::move(store)), options_(std::move(options)) {}
 
 HandlerRelay& HandlerRelay::on(const std::string& event_type, HandlerMap::Handler handler) {
+  // Each running service holds a reference to the handlers.
   if (handlers_.use_count() > 1)
     throw ConfigError("the relay runs: add the handler for '" + event_type + "' before start()");
   handlers_->add(event_type, std::move(handler));

@@ -1,5 +1,14 @@
 // Serializes the messages that the relay sends to a service with handlers: `call`, `trim` and `cancel`.
 // docs/contributing/handlers.md describes the protocol.
+//
+// Each message is one line of JSON. In a `call`, each event is an array, which is quicker to read than an object:
+//
+//   [no, type, source, aggregate_type, aggregate_id, topic, content_type, attempt, traceparent,
+//    attributes_bytes, body_bytes]
+//
+// The line is followed by raw bytes: for each event its CloudEvents attributes as a JSON object, and then its body. The
+// last two items are their lengths. `trim` asks the service to begin no further event of a call, and `cancel` also
+// interrupts the running handler.
 
 #include "handler_pipe/call_message.hpp"
 
@@ -13,8 +22,7 @@
 namespace waybill::transports {
 namespace {
 
-/// Appends a JSON string and the character after it. Nearly all texts need no escape, and the library is slow to see
-/// it.
+/// Appends a JSON string and the character `after`. Nearly all texts need no escapes, and skip the slow JSON library.
 void append_json_text(std::string& out, std::string_view text, char after) {
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   if (std::all_of(text.begin(), text.end(), is_plain))

@@ -1,4 +1,10 @@
-// Tracks the calls to a service with handlers, including those that were abandoned. open_calls.hpp explains why.
+// Tracks the calls to a service that runs handlers. A call is one message with several events, which the service
+// handles in order. It answers with the number of events that have succeeded: finally in `done`, and before that in
+// `progress` when the relay has trimmed or cancelled the call.
+//
+// The relay can't kill a handler that exceeds its time limit. It can only abandon the call, and offer the events again
+// later. An abandoned call stays here until its final answer, and what it reports is kept as "late outcomes". When one
+// of its events is offered again, it gets that outcome, so that its handler does not run a second time.
 
 #include "handler_pipe/open_calls.hpp"
 
@@ -24,8 +30,12 @@ AbandonedEvent::AbandonedEvent(const Event& event)
       version_(event.version),
       retry_count_(event.retry_count) {}
 
-// Each claim adds one to the version, so after a greater step another relay may have delivered the event, and
-// `send --again` may have followed. That command and `retry` set the count to 0, and keep the reason of a failure.
+// Voids the abandoned run's outcome on any sign that an operator has asked for a new run, which must reach a handler:
+// - The version has moved by more than this one claim, which adds one. Another relay may have delivered the event, and
+//   `send --again` may have followed.
+// - The count of attempts was reset, as `send --again` and `retry` do. It has dropped, or it is 0 although the event
+//   still has the reason of a failure that was counted.
+// - The creation time differs, so this is a new row with the same id and number.
 void AbandonedEvent::note_claimed_again(const Event& event) {
   const bool is_next_claim = event.version == version_ || event.version == version_ + 1;
   const bool was_counted = event.fail_reason && *event.fail_reason != error_marks::kHandlerServiceUnresponsive &&
@@ -75,13 +85,15 @@ void OpenCalls::abandon(Id id, std::size_t handled, std::deque<AbandonedEvent> e
   announce_change();
 }
 
+// Moves the events that an abandoned call's answer has decided into `late_outcomes_`. Forgets the call if it is final.
 void OpenCalls::record_late_outcomes(Calls::iterator found) {
   Call& call = found->second;
   if (!call.answer) return;
   const CallAnswer& answer = *call.answer;
   for (; call.handled < answer.handled && !call.events.empty(); ++call.handled, call.events.pop_front())
     late_outcomes_.push_back({std::move(call.events.front()), Outcome::delivered()});
-  // Without any progress the service was silent, so no attempt was counted, and it has not seen the cancel either.
+  // A failure is kept only if the service never answered the cancel. Then no attempt was counted for the timeout, and
+  // the failure is the handler's own. Otherwise it would be counted twice, or be just the result of the interruption.
   if (answer.is_final && answer.failure && !call.has_progress && !call.events.empty())
     late_outcomes_.push_back({std::move(call.events.front()), *answer.failure});
   while (late_outcomes_.size() > kMaxLateOutcomes) late_outcomes_.pop_front();
@@ -100,6 +112,7 @@ std::optional<Outcome> OpenCalls::outcome_from_abandoned_call(const Event& event
   for (auto& [id, call] : calls_) {
     for (AbandonedEvent& left : call.events)
       if (left.is_same_event(event)) left.note_claimed_again(event);
+    // The service has said how far it is, so the first of the remaining events is the one whose handler still runs.
     if (call.answer && !call.events.empty() && call.events.front().is_same_event(event))
       known = failed_outcome(std::string{error_marks::kTheHandler} +
                              "is past its time limit, and still runs from an earlier attempt");
@@ -113,11 +126,15 @@ void OpenCalls::forget_late_outcome(const Event& event) {
                 [&](const LateOutcome& late) { return late.was_looked_up && late.event.is_same_event(event); });
 }
 
+// A success is normally credited to the event's type. The first one after the service was silent is credited to the
+// whole service instead, because that is what the silence was recorded against.
 Outcome OpenCalls::next_success_outcome() {
   const std::lock_guard lock(mutex_);
   return std::exchange(had_unanswered_call_, false) ? Outcome::delivered() : handled_outcome();
 }
 
+// The service takes no events if it is shut down, if it has not answered an abandoned call at all, or if abandoned
+// calls take up all its slots.
 std::string OpenCalls::outage() const {
   const std::lock_guard lock(mutex_);
   if (!shutdown_reason_.empty()) return shutdown_reason_;

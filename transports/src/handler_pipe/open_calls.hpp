@@ -15,11 +15,11 @@
 
 namespace waybill::transports {
 
-/// The last thing that the service has said of a call.
+/// The service's latest answer to a call: its progress, or its final result. The first `handled` events have succeeded.
 struct CallAnswer {
   bool is_final{false};
   std::size_t handled{0};
-  std::optional<Outcome> failure{};  ///< It is that of the event after the handled ones.
+  std::optional<Outcome> failure{};  ///< Set if the event after the handled ones has failed.
 };
 
 /// An event of an abandoned call, with the state that it had when this relay last claimed it.
@@ -53,7 +53,7 @@ class OpenCalls {
 
   explicit OpenCalls(std::size_t concurrency) : concurrency_(concurrency) {}
 
-  /// Returns nullopt if no further call may run now.
+  /// Takes a slot for a new call, and returns its id. Returns nullopt if all slots are taken, or after end().
   [[nodiscard]] std::optional<Id> open();
   [[nodiscard]] std::optional<CallAnswer> answer_to(Id id) const;
   /// Forgets the call's progress, so that answer_to() shows whether the service still answers.
@@ -74,15 +74,15 @@ class OpenCalls {
   /// Returns why the service can take no event, or an empty text.
   [[nodiscard]] std::string outage() const;
 
-  /// Ignores an unknown call, and anything after a final answer.
+  /// Stores an answer of the service. Ignores an unknown call, and anything after a final answer.
   void record(Id id, CallAnswer answer);
-  /// Lets no further call begin, and returns whether any that a worker waits for is unanswered.
+  /// Lets no further call begin. Returns whether a worker still waits for the final answer to a call.
   bool end(std::string why);
 
   /// Counts the changes, so that a caller can wait for the next one without missing it.
   [[nodiscard]] std::uint64_t version() const;
   void await_change(std::uint64_t seen, Duration longest) const;
-  /// Counts as a change.
+  /// Ends the waits in await_change(), as a change would.
   void wake();
 
  private:
@@ -92,7 +92,7 @@ class OpenCalls {
     // These are for an abandoned call, of which the service may say only later which event runs.
     std::size_t handled{0};
     std::deque<AbandonedEvent> events{};  ///< They follow the handled ones.
-    bool has_progress{false};
+    bool has_progress{false};             ///< A progress answer has come since reset_progress().
 
     [[nodiscard]] bool is_running() const { return !answer || !answer->is_final; }
   };
@@ -101,7 +101,7 @@ class OpenCalls {
   struct LateOutcome {
     AbandonedEvent event;
     Outcome outcome;
-    bool was_looked_up{false};
+    bool was_looked_up{false};  ///< Only then may forget_late_outcome() remove it.
   };
 
   void record_late_outcomes(Calls::iterator found);
@@ -114,7 +114,7 @@ class OpenCalls {
   Id last_id_{0};
   Calls calls_;
   std::deque<LateOutcome> late_outcomes_;  ///< The oldest is the first.
-  bool had_unanswered_call_{false};
+  bool had_unanswered_call_{false};        ///< A call was abandoned in silence; see next_success_outcome().
   std::string shutdown_reason_;
 };
 

@@ -1,4 +1,7 @@
 // Non-blocking reads and writes on the pipes to the parent process, which is the service that runs the handlers.
+//
+// Any thread may call write(), which never blocks. What the pipe does not take at once stays in `output_buffer_`, and
+// is written by the one thread that waits in read_line(). An eventfd wakes that thread for this, and for interrupt().
 
 #include "handler_pipe/parent_pipes.hpp"
 
@@ -40,8 +43,9 @@ std::optional<std::string> ParentPipes::read_line() {
   return std::nullopt;
 }
 
-// The pipe stays open as long as a process lives that the parent has forked, so the parent itself is watched too.
-// PR_SET_PDEATHSIG would not do: it fires when the parent's thread ends that has started this process.
+// Waits for input, and meanwhile writes buffered output. The end of the input is not enough to detect the parent's
+// death, since a process that it has forked may keep the pipe open. So this also checks whether the parent's pid has
+// changed. PR_SET_PDEATHSIG would not do: it fires as soon as the thread that started this process ends.
 void ParentPipes::await_input() {
   constexpr int kParentCheckIntervalMs = 500;
   std::array<pollfd, 3> waits{
@@ -69,7 +73,8 @@ void ParentPipes::write(std::string_view bytes) {
   if (flush()) ::eventfd_write(wake_eventfd_, 1);
 }
 
-// After an error the bytes are dropped. The reader learns of the parent's end, and the calls have their time limits.
+// Writes what the pipe takes, and returns whether bytes are left. After an error they are dropped: the reading thread
+// will notice that the parent has ended, and the calls have their time limits.
 bool ParentPipes::flush() {
   const std::lock_guard lock(mutex_);
   while (output_bytes_written_ < output_buffer_.size()) {

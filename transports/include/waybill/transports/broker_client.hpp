@@ -55,7 +55,7 @@ struct Receipt {
     again,         ///< The message was lost because of another one, whose receipt says why. It is sent again.
     no_partition,  ///< The partition that the key chooses takes nothing now, but others do.
   };
-  std::size_t tag{0};
+  std::size_t tag{0};  ///< The tag with which the message was given to IProducer::send().
   Kind kind{Kind::confirmed};
   std::string reason{};  ///< It must hold no payload or secret. The broker's address is put in front.
 };
@@ -67,16 +67,17 @@ enum class Hold {
   stall,  ///< It waits for something, such as a replica. IProducer::trouble() says for what.
 };
 
-/// One connection that sends. Thread-compatible. After a TransportError, and when the broker is silent without a Hold,
-/// it is destroyed: that must be quick, and send nothing more. Nobody calls it while there is nothing to send.
+/// One connection that sends. Thread-compatible. The caller destroys it after a TransportError, and when receipts stay
+/// away although hold() is Hold::none. The destructor must be quick, and must send nothing more. No method is called
+/// while there is nothing to send, so an idle client can't answer heartbeats.
 class IProducer {
  public:
   virtual ~IProducer() = default;
-  /// Begins to send, without waiting for the broker. Exactly one receipt with this tag follows; until then the message
-  /// stays where it is. Blocks for Settings::timeout at most.
+  /// Begins to send, without waiting for the broker. Exactly one receipt with this tag follows. Until then the caller
+  /// keeps the message alive at the same address, so it need not be copied. Blocks for Settings::timeout at most.
   virtual void send(std::size_t tag, const Message& message) = 0;
-  /// Sends what is buffered, waits up to `wait` for a receipt and appends all that have come; may return early with
-  /// none. Those appended before it throws count.
+  /// Sends what is buffered, waits up to `wait` for a receipt and appends all that have come. It may return early with
+  /// none. If it throws, the caller still uses the receipts that it has appended.
   virtual void collect(Duration wait, std::vector<Receipt>& receipts) = 0;
   /// Returns what the client knows about why receipts don't come, or an empty text.
   [[nodiscard]] virtual std::string trouble() const { return {}; }
@@ -89,9 +90,9 @@ class IProducer {
   [[nodiscard]] virtual Hold hold() const { return Hold::none; }
 };
 
-/// One connection that receives. Thread-compatible; destroyed after a TransportError. What was not acknowledged goes
-/// to the next one, in order. The destructor runs on another thread, and is waited for during Settings::timeout and
-/// five times Settings::connect_timeout.
+/// One connection that receives. Thread-compatible. The caller destroys it after a TransportError, and the messages
+/// that were not acknowledged then go to the next connection, in order. The destructor runs on another thread, for
+/// which the caller waits no longer than Settings::timeout plus five times Settings::connect_timeout.
 class IConsumer {
  public:
   virtual ~IConsumer() = default;
@@ -159,8 +160,10 @@ struct Settings {
   Duration connect_timeout{};
   Duration timeout{};  ///< How long to wait for any answer.
   std::size_t in_flight{1};
-  std::string reader{};      ///< consumers: the lasting name of the store that takes the messages; may be empty
-  std::string checkpoint{};  ///< consumers: the last IConsumer::checkpoint() of this source and reader; may be empty
+  /// For consumers: a name of the store that takes the messages, which stays the same across restarts. It may be empty.
+  std::string reader{};
+  /// For consumers: the last IConsumer::checkpoint() of this source and reader. It may be empty.
+  std::string checkpoint{};
 };
 
 /// How a protocol carries CloudEvents in binary mode.
@@ -172,6 +175,7 @@ struct Binding {
 
 /// Describes one kind of broker: its URL scheme, its options, and the functions that connect to it.
 struct Broker {
+  /// What a broker offers in one direction. `Client` is IProducer or IConsumer.
   template <class Client>
   struct Side {
     std::string_view usage{};               ///< The syntax of the URL after `scheme://`, for help texts.
@@ -189,8 +193,8 @@ struct Broker {
   std::string_view tls_scheme{};  ///< A second scheme that implies `tls=yes`. It may be empty.
   std::uint16_t tls_port{0};      ///< It is 0 if the broker has no TLS, and so no TLS options.
   Binding binding{};
-  /// The options, with placeholders, from which these fields of a Message are made. Empty: the topic is the URL's path,
-  /// and the others stay empty.
+  /// The names of the URL options whose templates, such as `{topic}`, give these fields of a Message. Without a
+  /// `topic_option`, the topic is the URL's path. Without one of the others, that field stays empty.
   std::string_view topic_option{};
   std::string_view routing_key_option{};
   std::string_view key_option{};

@@ -63,7 +63,8 @@ class HandlerRelay {
     return *this;
   }
 
-  // These two do the same, and warn.
+  // These two overloads take a handler that returns a value. They do the same, but cause a compiler warning, because
+  // the value is ignored: a handler can report a failure only by throwing.
   template <detail::HasResult<const Event&> Function>
   WAYBILL_DETAIL_IGNORES_RESULT HandlerRelay& on(const std::string& event_type, Function handler) {
     return on(event_type, HandlerMap::Handler(std::move(handler)));
@@ -78,8 +79,9 @@ class HandlerRelay {
   /// option, StorageError when it can't connect; later errors of the store are dealt with as by RelayRunner::run().
   RunSummary drain() const;
 
-  /// Delivers in the background until the thread is asked to stop or destroyed; it then waits for the handlers that
-  /// run, records them, and begins no other. The thread may outlive this object. Throws as drain().
+  /// Delivers in the background until the thread is asked to stop or is destroyed. It then begins no further event,
+  /// waits for the handlers that run, and records their outcomes. The thread may outlive this object. Throws as
+  /// drain().
   [[nodiscard]] std::jthread start() const;
 
  private:

@@ -56,6 +56,7 @@ class Window final : public ISource {
   [[nodiscard]] bool has(std::size_t at) { return unconsumed_begin_ + at < buffer_.size() || fill(at); }
   /// Returns the byte at that position, or NUL past the end of the source.
   [[nodiscard]] char peek(std::size_t at) { return has(at) ? buffer_[unconsumed_begin_ + at] : '\0'; }
+  /// Returns whether these bytes stand at that position. It consumes nothing.
   [[nodiscard]] bool holds(std::string_view bytes, std::size_t at = 0);
   /// Returns the first position from `at` that has one of the characters, or else the end, but at most `limit`.
   [[nodiscard]] std::size_t find(const char* characters, std::size_t at, std::size_t limit);
@@ -73,6 +74,7 @@ class Window final : public ISource {
   [[nodiscard]] std::uint64_t line() const noexcept {
     return 1 + (line_feeds_seen_ > 0 ? line_feeds_seen_ : carriage_returns_seen_);
   }
+  /// Returns whether line() counts carriage returns, because no line feed was seen so far.
   [[nodiscard]] bool counts_returns() const noexcept { return line_feeds_seen_ == 0 && carriage_returns_seen_ > 0; }
 
  private:

@@ -21,7 +21,8 @@ struct Item {
   bool is_cloudevent{false};
   std::size_t bytes{0};  ///< The size of the record's text.
   Warnings warnings{};   ///< Only the warnings that no earlier item had.
-  /// With ReadOptions::keeps_proof, an event whose line was checked as a whole is here instead of in `event`.
+  /// With ReadOptions::keeps_proof, an event whose JSON was validated during framing may be here instead of in `event`.
+  /// The type CheckedEvent spares the store from validating it again.
   std::optional<waybill::detail::CheckedEvent> checked{};
 };
 
@@ -35,18 +36,21 @@ class EventReader {
 
   /// Returns the next item, or nullopt at the end.
   [[nodiscard]] std::optional<Item> next();
-  /// Goes to the end without making events: throws exactly when next() would.
+  /// Reads to the end without making events, and throws exactly when next() would.
   void check();
-  /// Returns whether the input is plain JSON objects in lines, so that its rest from any event's line on is valid too.
+  /// Returns whether the input is uncompressed UTF-8 with JSON objects in lines. Only such an input can be resumed from
+  /// an event's line, as with `tail -n +LINE`.
   [[nodiscard]] bool is_lines() const { return is_plain_json_lines_ && !decoded_input_->counts_returns(); }
   /// Returns whether next() may wait for a producer.
   [[nodiscard]] bool is_live() const { return options_.live; }
 
  private:
+  /// Appends a stage, such as decompression, and makes its output the new `decoded_input_`.
   void read_through(std::unique_ptr<ISource> stage);
   [[nodiscard]] std::optional<Record> next_record();
   void check_encoding(const Record& record) const;
   void parse(Record& record, Item& item);
+  /// Warns of likely mistakes in a parsed event, and applies ReadOptions::decode_payload.
   void inspect(Item& item, Warnings& warnings) const;
 
   ReadOptions options_;

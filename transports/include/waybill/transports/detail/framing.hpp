@@ -24,11 +24,15 @@ struct ReadOptions {
   Format format{Format::any};
   std::string encoding{};  ///< For text without a byte-order mark. If it is empty, the input must be UTF-8.
   Backslash backslash{Backslash::unknown};
-  bool decode_payload{false};        ///< A payload that is a string with JSON in it becomes that JSON.
-  bool is_json{false};               ///< A leading bracket always opens an array, and is never just a bad line.
-  bool live{false};                  ///< Events are stored as they come, so a fault refuses only its own line.
+  bool decode_payload{false};  ///< A payload that is a string with JSON in it becomes that JSON.
+  bool is_json{false};         ///< A leading bracket always opens an array, and is never just a bad line.
+  /// The input is a stream whose events are stored as they come. It can't be refused as a whole any more, so a fault
+  /// refuses only its own line. It must be JSON in UTF-8, without compression.
+  bool live{false};
   std::size_t max_record{8U << 20};  ///< The most bytes of one event's text, which bounds the memory.
-  bool keeps_proof{false};           ///< The caller also takes events from Item::checked.
+  /// Lets the reader return an event in Item::checked, whose type proves that its JSON is valid, instead of
+  /// Item::event.
+  bool keeps_proof{false};
 };
 
 /// The position of a record in the input, for messages.
@@ -52,7 +56,7 @@ struct Record {
   bool check_utf8{false};
   std::string fault{};  ///< Why the framing refuses the record. If it is empty, parsing decides.
   Warnings warnings{};
-  std::optional<waybill::detail::CheckedJson> json{};  ///< The same text, if the framing has had to check it.
+  std::optional<waybill::detail::CheckedJson> json{};  ///< Set if framing has already validated `text` as JSON.
 };
 
 class IFraming {
