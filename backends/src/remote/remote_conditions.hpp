@@ -25,7 +25,10 @@ class Conditions {
     add(text);
     values_.push_back(std::move(value));
   }
+  /// Adds a condition whose `?` is an event id. The cast to std::uint64_t marks the value as an id, so that bind()
+  /// passes it to Statement::add_id(): ids are unsigned on MySQL, although C++ carries them in a std::int64_t.
   void add_id(std::string_view text, std::int64_t id) { add(text, static_cast<std::uint64_t>(id)); }
+  /// Adds `id IN (?, ...)`. With `with_sign` the ids are bound as plain signed numbers, and otherwise as add_id() does.
   void add_ids(const std::vector<std::int64_t>& ids, bool with_sign) {
     std::string places;
     for (const std::int64_t id : ids) {

@@ -17,18 +17,22 @@ Timestamp Connection::now() {
   return server_time_ + std::chrono::duration_cast<Duration>(steady_clock::now() - server_time_measured_at_);
 }
 
+// The first column of the query `write_settings` is 0 if this session may write.
 bool Connection::is_read_only() {
   was_writable_ = statements().integer(statements().text("write_settings")) == 0;
   return !was_writable_;
 }
 
-// A new connection may lead to the new primary.
+// The error counts as a broken connection, so that the store reconnects and may thereby reach the new primary.
 void Connection::require_writable() {
   if (is_read_only())
     throw ServerError(ErrorCode::unavailable, "the server is read-only: a replica, or a failover is under way",
                       {.breaks_connection = true});
 }
 
+// MySQL lets a privileged account write even while the server is read-only, and one row written on a replica can stop
+// its replication. So such a server is asked just before each COMMIT, and also before BEGIN unless it took writes the
+// last time.
 Transaction::Transaction(Connection& connection) : connection_(connection) {
   if (connection_.exempts_administrators() && !connection_.was_writable_) connection_.require_writable();
   connection_.follow_clock();

@@ -53,7 +53,7 @@ struct CommitOutcomeUnknown {
 /// runs the transaction again, and the connection then undoes failed statements one by one.
 struct RepeatTransaction {};
 
-/// Returns a store's options for a connection whose statements may take at least that long.
+/// Returns the options with their statement timeout raised to at least `timeout`.
 template <class Options>
 [[nodiscard]] Options patient(Options options, Duration timeout) {
   options.timeout = std::max(options.timeout, timeout);
@@ -114,17 +114,17 @@ class Connection {
   /// Returns whether other nodes of a cluster take writes too. Their locks are not seen here, so of two conflicting
   /// transactions one is rolled back, at any statement or at its COMMIT.
   [[nodiscard]] virtual bool has_other_primaries() const noexcept { return false; }
-  /// Makes statements() suit biz_outbox_event or biz_message_event if the application made it. Throws StorageError
-  /// `schema` if they can't.
+  /// If the application, and not Waybill, created the named table (biz_outbox_event or biz_message_event), adapts
+  /// statements() to the columns that it really has. Throws StorageError `schema` if the table is not usable.
   virtual void fit_to(const std::string& /*table*/) {}
   /// Returns whether biz_outbox_event keeps the microseconds of a claim's time.
   [[nodiscard]] virtual bool has_exact_times() const noexcept { return true; }
-  /// Returns whether the claim index of that table has retry_count before the id.
+  /// Returns whether the claim index (on status and due time) of the table of `rows` has retry_count before the id.
   [[nodiscard]] virtual bool claim_index_has_tries(Statements& /*rows*/) { return false; }
 
   /// Asks the server to announce the commits of new events from now on, if it can.
   virtual void listen() {}
-  /// Call it once before each sleep.
+  /// Returns the socket to wait on, and for how long at most. Call it once before each sleep.
   [[nodiscard]] virtual NotificationSource notification_source() noexcept { return {}; }
 
   /// Implements Table::append() for biz_outbox_event.

@@ -5,6 +5,10 @@
 // answer. Repeating it blindly could claim a second batch, or report a recorded outcome as fenced. So the rows are read
 // again: a claim took effect if they have our owner and version, and a settlement if they are as it would have left
 // them.
+//
+// Statements are looked up by name in sql/DIALECT/queries. The functions also maintain the store's "change tokens"
+// (remote_watch.hpp): hashes of the first claimable events, which an idle relay polls to learn whether another claim is
+// worthwhile. Resetting them makes the next wait end at once, and setting `due` to 0 makes it end if any event is due.
 
 #include <algorithm>
 #include <array>
@@ -23,8 +27,8 @@ namespace {
 
 using backends::Batching;
 
-/// The bound of StateBetweenCalls::ids_to_settle_separately. So many ids are leftovers of settlements that nobody
-/// retried, and are forgotten.
+/// When StateBetweenCalls::ids_to_settle_separately grows beyond this size, it is cleared. So many ids can only be
+/// leftovers of settlements that nobody retried.
 constexpr std::size_t kMaxIdsToSettleSeparately = 100'000;
 
 /// Splits the tokens into runs with the same owner and version, of at most kMaxListPlaceholders each.
@@ -42,7 +46,8 @@ std::vector<std::span<const Token>> split_by_owner_and_version(std::span<const T
   return parts;
 }
 
-/// Locks the rows and returns the tokens that are still valid. Call it in a transaction.
+/// Locks the rows that are still in progress under the tokens' owner and version, and returns their tokens. Call it in
+/// a transaction. The query `held_rows` returns the id and the version of each such row.
 std::vector<Token> lock_valid_tokens(Store& store, std::span<const Token> tokens) {
   std::vector<Token> holding;
   for (const std::span<const Token> part : split_by_owner_and_version(tokens)) {
@@ -95,7 +100,8 @@ ClaimResult result_of_lost_claim_race() {
   return result;
 }
 
-// The events that have our owner name and the version that we gave them are ours. The others were rolled back.
+// Returns those of the `intended` events that a claim really holds after its COMMIT got no answer. An event that has
+// our owner name and the version that we gave it is ours. The others were rolled back.
 ClaimResult claim_after_lost_commit(Store& store, const ClaimResult& intended) {
   std::vector<Token> tokens;
   for (const Event& event : intended.events) tokens.push_back(token_of(event));
@@ -116,6 +122,8 @@ bool has_duplicate_event_id(std::span<const Settlement> settlements) {
                      [&](const Settlement& one) { return !ids.insert(one.token.id).second; });
 }
 
+/// Records a run of settlements that differ only in their event, with one UPDATE. Returns false if it changed fewer
+/// rows than the run has, which means that at least one token is no longer valid (is "fenced").
 bool write_identical_settlements(Statements& statements, backends::SettlementPointers run) {
   const Settlement& what = *run.front();
   const std::string reason = clip_reason(what.reason);
@@ -130,7 +138,8 @@ bool write_identical_settlements(Statements& statements, backends::SettlementPoi
   return true;
 }
 
-/// Returns true if the row is as the settlement would have left it. Only the version's holder can have done that.
+/// Returns true if the row is as the settlement would have left it. Only the holder of the token's version can have
+/// done that. The columns of `outcome_rows` are id, version, publish_status, next_retry_time and fail_reason.
 bool is_settled(Statements& statements, const Settlement& settlement) {
   const Query row(statements.named_list("outcome_rows", 1).add_list(std::array{settlement.token.id}));
   if (!row->next() || row->integer(1) != settlement.token.version) return false;
@@ -140,7 +149,8 @@ bool is_settled(Statements& statements, const Settlement& settlement) {
   return !is_failure(settlement.command) || row->text(4) == clip_reason(settlement.reason);
 }
 
-// Events that failed in the same way share one statement.
+// Adds the failures that were applied to the history of attempts (waybill_attempt). Events that failed in the same way
+// share one statement.
 void record_attempts(Store& store, std::span<const Settlement> settlements, std::span<const SettleStatus> statuses) {
   if (!store.keeps_attempts()) return;
   struct FailedAttempt {
@@ -168,7 +178,8 @@ void record_attempts(Store& store, std::span<const Settlement> settlements, std:
   }
 }
 
-// Trimming has its own transaction, because within a settlement two relays could wait for each other here.
+// Deletes all but the newest `Settings::attempts` rows of the history of attempts. This has its own transaction,
+// because within a settlement two relays could wait for each other here.
 void trim_attempts(Store& store) noexcept {
   // Trimming scans all attempts that stay, so it runs less often when more are kept.
   if (store.state_between_calls().newest_attempt_id <
@@ -214,6 +225,8 @@ std::vector<SettleStatus> settle_unlocked_rows(Store& store, std::span<const Set
   return statuses;
 }
 
+/// Returns a status for each settlement, in order. One that has `skip_locked` and whose row another transaction holds
+/// is left out, and gets SettleStatus::locked.
 std::vector<SettleStatus> settle_in_transaction(Store& store, std::span<const Settlement> settlements, Batching rows) {
   const std::set<std::int64_t> locked = ids_locked_by_others(store, settlements);
   if (locked.empty()) return settle_unlocked_rows(store, settlements, rows);
@@ -324,6 +337,8 @@ std::vector<AppendResult> append_events(Store& store, backends::Batch batch) {
   return results;
 }
 
+// In a cluster with several primaries, two claims of the same rows conflict, and transact() repeats the one that was
+// rolled back. A claim that keeps losing is no error: it returns no events, and tells the caller to claim again.
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   ClaimResult claimed;
   int runs_in_cluster = 0;
@@ -341,6 +356,8 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   }
 }
 
+// The scanner gets a hint() for each event, because the next one of its aggregate may now be claimable although the
+// scanner's cursor has passed it.
 std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement> settlements) {
   if (settlements.empty()) return {};
   std::vector<SettleStatus> statuses = must_settle_separately(store, settlements)
@@ -359,6 +376,7 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   return statuses;
 }
 
+// Settles the last batch and claims the next one in a single transaction, which saves a commit.
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   if (must_settle_separately(store, settlements))
     return {settle_events(store, settlements), claim_events(store, request)};

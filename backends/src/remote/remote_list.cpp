@@ -1,5 +1,9 @@
 // Reads one page of the events that match a filter, on a database server. Where no single index serves the filter, the
 // page is merged from several queries (its "parts").
+//
+// The braces in the SQL are filled in when a statement is rendered: {now} is the server's time, and {dead} is the
+// condition for a failed event that is not tried again (common/sql_template.cpp). The values of publish_status that
+// occur here are 0 (pending), 1 (in progress) and 3 (failed).
 
 #include "remote/remote_list.hpp"
 
@@ -24,6 +28,8 @@ std::string status_in_list_sql(const std::vector<Status>& statuses) {
   return "publish_status IN (" + text + ")";
 }
 
+/// Returns the statements to list with: those on the unfinished events alone if the filter can match no others, and
+/// those on all events otherwise, or if the filter looks events up by a key.
 Statements& view_for_filter(Store& store, const EventFilter& filter) {
   const bool by_key = filter.event_no || filter.trace_id || (filter.aggregate_type && filter.aggregate_id);
   const bool any = by_key || !backends::is_about_unsettled(filter);
@@ -66,6 +72,8 @@ Conditions conditions_of(const EventFilter& filter, const Page& page, bool signe
 
 bool may_have(const EventFilter& filter, Status status) { return backends::possible_statuses(filter).contains(status); }
 
+// Joins the parts with UNION ALL, so that one statement, and thus one snapshot, reads them all. Each part returns up to
+// a whole page in the order of the ids. Their rows are then merged, and cut to the page.
 std::vector<Event> read_parts(Statements& statements, const std::vector<Part>& parts, const Page& page,
                               std::string_view columns) {
   std::string text;
@@ -94,8 +102,8 @@ std::vector<Event> list_events(Store& store, const EventFilter& filter, const Pa
   return read_filtered_page(store, filter, page, view_for_filter(store, filter).texts().listed_columns(page.payloads));
 }
 
-// The client library buffers a whole result, so the events are read in pages. The first pages are small, because most
-// searches end early.
+// Visits the matching events without their payloads, and advances `rest` past each one. The client library buffers a
+// whole result, so the events are read in pages. The first pages are small, because most searches end early.
 void scan_events(Store& store, const EventFilter& filter, Page& rest, const GlanceVisitor& visit) {
   constexpr std::size_t kFirstPart = 128;
   constexpr std::size_t kLargestPart = 8192;

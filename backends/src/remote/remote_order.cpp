@@ -1,5 +1,10 @@
 // Implements AggregateOrderCheck, which keeps the events of each aggregate in order when several relays claim from one
 // database server. An event may be claimed only if no earlier event of its aggregate blocks it.
+//
+// A claim first finds "candidates": due events that are not locked yet. For each of their aggregates it then reads the
+// "prefix", which is the ids of the aggregate's first unfinished events. A candidate may be claimed only if it is the
+// next id of that prefix. Otherwise that id is remembered as the aggregate's "blocker". The prefixes are read without
+// locks, because SKIP LOCKED would hide an earlier event that another relay is claiming.
 
 #include "remote/remote_order.hpp"
 
@@ -12,6 +17,9 @@ void AggregateOrderCheck::begin_claim(DeadHead dead_head) {
   claimed_ids_by_aggregate_.clear();
 }
 
+// A prefix must be long enough for the aggregate's candidates, for the events that this claim has taken already, and
+// for one more that may block them. The events that were taken are removed from it afterwards.
+//
 // The prefix of an aggregate is not read while its known blocker remains, since thousands of events may wait behind it.
 void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates) {
   const std::unordered_set<std::int64_t> unresolved = unresolved_blockers(candidates);
@@ -42,8 +50,9 @@ void AggregateOrderCheck::read_unfinished_prefixes(const Candidates& candidates)
   }
 }
 
-// Reads several prefixes with one statement. It has one LIMIT for all of them, and if it reaches that, any event may be
-// missing. The aggregates are then read again in two halves.
+// Reads the prefixes of several aggregates of one type. The query `unsettled` returns the aggregate_id and the id of
+// their unfinished events up to the last candidate, in no order. It has one LIMIT for all of them, and if it reaches
+// that, any event may be missing. The aggregates are then read again in two halves.
 void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggregate::value_type* const> prefixes) {
   constexpr std::size_t kRowsPerStatement = 250;  // Reading so many costs about as much as a statement.
   std::size_t most = kRowsPerStatement;
@@ -67,6 +76,9 @@ void AggregateOrderCheck::read_prefixes_in_one_query(std::span<PrefixesByAggrega
   read_prefixes_in_one_query(prefixes.subspan(prefixes.size() / 2));
 }
 
+// Reads the prefix of an aggregate that has too many unfinished events to read them all. On MySQL the query is a UNION
+// of three parts, one for each status, and each part has its own parameters and LIMIT. So only the first `length` ids
+// of the sorted result are certain to have no event missing between them. PostgreSQL's query has only the first part.
 void AggregateOrderCheck::read_one_aggregate_prefix(const Candidate::AggregateKey& aggregate,
                                                     UnfinishedPrefix& prefix) {
   Statement& query = statements_.named("first_unsettled");
@@ -78,9 +90,11 @@ void AggregateOrderCheck::read_one_aggregate_prefix(const Candidate::AggregateKe
   add_part();
   prefix.ids = integers(query);
   std::sort(prefix.ids.begin(), prefix.ids.end(), id_before_);
-  if (prefix.ids.size() > prefix.length) prefix.ids.resize(prefix.length);  // Beyond that, a status may have gaps.
+  if (prefix.ids.size() > prefix.length) prefix.ids.resize(prefix.length);
 }
 
+// Returns the remembered blockers of the candidates' aggregates that still block. One that this claim has taken does
+// not.
 std::unordered_set<std::int64_t> AggregateOrderCheck::unresolved_blockers(const Candidates& candidates) {
   std::set<std::int64_t> ids;
   for (const Candidate& one : candidates) {
@@ -99,7 +113,7 @@ std::unordered_set<std::int64_t> AggregateOrderCheck::unresolved_blockers(const 
 bool AggregateOrderCheck::may_claim(const Candidate& one, bool open) {
   constexpr std::size_t kMostBlockers = 100'000;  // They take about 20 MB. A forgotten one is found again.
   const auto found = unfinished_prefixes_.find(one.aggregate);
-  if (found == unfinished_prefixes_.end()) return false;  // The aggregate waits as before.
+  if (found == unfinished_prefixes_.end()) return false;  // No prefix was read, as when its blocker remains.
   UnfinishedPrefix& prefix = found->second;
   if (prefix.at == prefix.ids.size()) return false;
   if (open && prefix.ids[prefix.at] == one.id) {

@@ -24,6 +24,7 @@ class AggregateOrderCheck {
  public:
   explicit AggregateOrderCheck(Statements& statements) : statements_(statements) {}
 
+  /// Starts a new claim. `dead_head` says whether a dead event holds back the later events of its aggregate.
   void begin_claim(DeadHead dead_head);
   /// Reads the prefixes of the candidates' aggregates. Call it before any candidate is locked. That is safe, since the
   /// unfinished events before a candidate can only become fewer.

@@ -46,6 +46,8 @@ bool counts_by_indexes(Store& store) {
   return all.texts().has_indexes && !all.driver().text("count_by_indexes").empty();
 }
 
+// Both queries return a row for each unfinished status, with four columns: the status, the number of its events, how
+// many of those are dead, and the lowest id of one that is not dead (or NULL).
 Backlog count_backlog(Store& store) {
   Statements& view = store.table().view(View::unfinished);
   const bool by_index = view.texts().has_indexes && store.has_indexed_backlog(view);
@@ -66,6 +68,7 @@ std::vector<DailyCount> daily_counts(Store& store, const DailyStatsRequest& requ
   const Statements& statements = store.table().require(Table::Use::daily_counts);
   Conditions conditions;
   conditions.add("event_count > 0");
+  // {date} is the dialect's expression that turns one parameter, a number of days since 1970, into a date.
   if (request.from) conditions.add("stat_date >= {date}", backends::day_number(*request.from));
   if (request.until) conditions.add("stat_date < {date}", backends::day_number(*request.until));
   if (request.event_type) conditions.add("event_type = ?", counted_type(statements, *request.event_type));
@@ -78,6 +81,8 @@ PublishedPage replay(Store& store, const PublishedRequest& request) {
     Statements& statements = store.table().require(Table::Use::replay);
     const bool indexed = has_published_index(store);
     const std::string_view index = indexed ? "idx_published" : "PRIMARY";
+    // Returns the query for the delivered events after a position, in the order of last_publish_time and id. The
+    // arguments `columns.data()` and `indexed` only tell the variants of the statement apart in the cache.
     const auto published = [&](std::string_view columns, const Position& after, std::size_t limit) -> Statement& {
       Statement& rows =
           statements.get(statements.text("published"), columns.data(), {{"what", columns}, {"index", index}}, indexed);

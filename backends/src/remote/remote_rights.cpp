@@ -12,6 +12,7 @@
 namespace waybill::remote {
 namespace {
 
+/// `needed` is what delivery takes. `optional` is what purging the application's table or writing events to it takes.
 struct RelayPrivileges {
   std::vector<RequiredPrivileges> needed;
   std::optional<RequiredPrivileges> optional{};
@@ -22,7 +23,9 @@ bool has_purge_after_rule(backends::Table& table) {
   return parse_duration(rules.value("purge-after")).has_value();
 }
 
-// The owner of an existing table may well withhold what delivery does not need.
+// On an existing table of the application's, only what delivery uses counts as needed, since its owner may well
+// withhold the rest. A table that `is_copied` has no status column. The relay then only reads it, and keeps the status
+// in a table of copies of its rows.
 RelayPrivileges privileges_for_relay(backends::Table& table) {
   RelayPrivileges all{privileges_on_own_tables(table)};
   const std::optional<backends::Table::ApplicationTable> existing = table.existing();
@@ -36,6 +39,8 @@ RelayPrivileges privileges_for_relay(backends::Table& table) {
   return all;
 }
 
+/// Returns the finding `rights`, whose advice is the GRANT statements for what is missing. `lacking_of` asks the server
+/// about one table. An account "only reads" if on each table it has SELECT and none of the other privileges.
 Finding required_privileges_finding(const std::vector<RequiredPrivileges>& all, const std::string& account,
                                     const std::function<MissingPrivileges(const RequiredPrivileges&)>& lacking_of) {
   using Level = Finding::Level;
@@ -57,6 +62,8 @@ Finding required_privileges_finding(const std::vector<RequiredPrivileges>& all, 
 
 }  // namespace
 
+// Each entry asks for SELECT, INSERT, UPDATE and DELETE. Its second value is a column that a relay may update, for
+// servers whose privileges can only be tested by trying a statement.
 std::vector<RequiredPrivileges> privileges_on_own_tables(backends::Table& table) {
   std::vector<RequiredPrivileges> tables{{table.rows().texts().table, "publish_status"},
                                          {"waybill_note", "value"},

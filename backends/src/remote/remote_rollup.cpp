@@ -1,5 +1,8 @@
 // Brings the daily counts of events up to date (a rollup) on a database server. common/rollup.hpp and
 // common/upkeep/block_rollup.hpp work out the changes. This file supplies the queries and the locking.
+//
+// The "cursor" is the event id up to which earlier rollups have looked. It is kept in a row of waybill_counter, and the
+// lock on that row keeps rollups and purges from running at the same time.
 
 #include <algorithm>
 
@@ -39,7 +42,9 @@ class ServerDaySearch final : public backends::DaySearch {
  public:
   explicit ServerDaySearch(Statements& statements) : statements_(statements) {}
 
-  // The archive comes second: an event that moves meanwhile is seen at least once.
+  /// Adds to `days` the days on which the events after `cursor` were created, and returns the highest id seen. The
+  /// query `new_days` groups the next kRowsPerDayScan events by day, and returns the day, its highest id and its number
+  /// of events. The archive comes second, so an event that moves there meanwhile is seen at least once.
   std::int64_t add_new_days(std::int64_t cursor, std::set<Day>& days) override {
     const auto id_before = statements_.driver().id_before;
     std::int64_t highest = cursor;
@@ -59,6 +64,8 @@ class ServerDaySearch final : public backends::DaySearch {
     return highest;
   }
 
+  /// Returns the query that counts the day's events by type and status. It takes the range once for the event table,
+  /// and once for the archive.
   Statement& counting(Day day) override {
     const Timestamp first = day;
     const Timestamp last = last_moment_of(day);
@@ -95,6 +102,8 @@ std::int64_t lock_rollup_cursor(Statements& statements) {
   return counter(statements, kRollupCursorCounterName);
 }
 
+// In the background, a rollup works by blocks of ids. In the foreground it recounts whole days: with `audits`, also
+// those that have more stored events than their counts say.
 RollupResult roll_up(Store& store, std::size_t limit, backends::Priority priority, bool audits) {
   const auto table = [&]() -> Statements& { return store.table().require(backends::Table::Use::daily_counts); };
   if (priority == backends::Priority::background) {

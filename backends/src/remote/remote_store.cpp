@@ -1,5 +1,10 @@
 // Implements remote::Store, the part of a store that MySQL, MariaDB and PostgreSQL share: running and retrying
 // transactions, reconnecting, following a failover, and waiting for work.
+//
+// Several stores may share one connection, under its mutex. A "session" is that connection together with the table that
+// was opened on it, and is replaced as a whole after an error. Each store has its own claim cursors (ScanState), which
+// it rebuilds when it finds that the session has been replaced. "Change tokens" are hashes of the first claimable
+// events (remote_watch.hpp), which a wait polls to learn whether a claim is worthwhile.
 
 #include "remote/remote_store.hpp"
 
@@ -25,6 +30,7 @@ constexpr std::chrono::seconds kReadOnlyCheckInterval{1};
 constexpr std::chrono::seconds kIdleReadOnlyCheckInterval{10};
 constexpr const char* kIdleWaitOperationName = "idle wait";
 
+/// Sleeps for a random time, whose upper bound doubles with each attempt up to 128 ms.
 void sleep_before_retry(int attempt) {
   thread_local std::minstd_rand random{std::random_device{}()};
   const int most = 1 << std::min(attempt, 7);  // ms
@@ -92,7 +98,7 @@ void Store::limit_transactions(Duration lease) {
 std::shared_ptr<void> Store::share_connection(std::shared_ptr<void> other) {
   if (other == nullptr) return shared_connection_;
   shared_connection_ = std::static_pointer_cast<SharedConnectionState>(std::move(other));
-  scan_state_->session = 0;  // The next piece of work renews them.
+  scan_state_->session = 0;  // No session has this number, so the next work rebuilds the scan state.
   return shared_connection_;
 }
 
@@ -133,6 +139,13 @@ void Store::rethrow_with_context(const char* doing, const StorageError& error) c
   throw StorageError(error.code(), text, error.schema_fault());
 }
 
+// Runs the task under the connection's mutex, and repeats it after two kinds of ServerError:
+// - After `busy` (a deadlock or a lock timeout) it tries again until the attempts or the time are used up. It pauses in
+//   between, and other stores may use the connection meanwhile.
+// - After another error that calls for a new connection it reconnects and tries again, but only once, and only if the
+//   timeout has not passed.
+//
+// A COMMIT without an answer is never repeated here, since it may have taken effect.
 void Store::run_guarded(const char* doing, const Task& task) {
   auto turn = lock_connection();
   const std::unique_ptr<Session>& session = shared_connection_->session;
@@ -180,6 +193,8 @@ bool Store::needs_new_connection(const ServerError& error) {
   return error.traits().breaks_connection || (error.traits().lock_timeout && connection().has_other_primaries());
 }
 
+// PostgreSQL aborts the whole transaction when one statement fails. If the task goes on after such a failure, as it may
+// after a duplicate key, the connection throws RepeatTransaction, and the task is run a second time.
 void Store::run_transaction(const char* doing, const Task& task) {
   const auto is_committed = [&] {
     Transaction transaction(connection());
@@ -210,7 +225,8 @@ void Store::run_write(const char* doing, const Task& task) {
   }
 }
 
-// The relay also asks during a delivery, and must not lose its outcomes because the server is away just then.
+// Returns the server's time. While the server is unreachable, it extrapolates from the last answer, because the relay
+// also asks during a delivery and must not lose its outcomes over that.
 Timestamp Store::now() {
   using std::chrono::steady_clock;
   if (settings_.clock != nullptr) return settings_.clock->now();
@@ -231,8 +247,8 @@ void Store::start_over() {
   state_between_calls_.change_tokens.reset();
 }
 
-// Another store that shares the connection may consume the server's notification first. The next poll then finds the
-// work.
+// Sleeps until `until`, a notification from the server, or wake(), and returns true only for wake(). Another store that
+// shares the connection may consume the notification first. The next poll then finds the work.
 bool Store::sleep_until(std::chrono::steady_clock::time_point until) {
   using std::chrono::nanoseconds;
   Connection::NotificationSource notification_source;
@@ -282,8 +298,9 @@ void Store::doze(Duration timeout) {
   (void)sleep_until(until);
 }
 
-// While a relay is idle, it makes no claims, whose sweeps would find late commits. A deep check from the very start of
-// the indexes replaces them. Like them, it runs less often when it is slow.
+// Returns whether an idle relay has a reason to claim. Such a relay makes no claims, and so none of their periodic
+// rescans that find rows which were committed late. Instead, the check is now and then made from the very start of the
+// indexes. After that it pauses for ten times as long as it took, and for five seconds at most.
 bool Store::has_news() {
   return read(kIdleWaitOperationName, [&] {
     // No token changes when a due event stops waiting for a lock, or for an event that another relay delivers. So any

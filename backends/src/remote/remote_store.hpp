@@ -29,10 +29,10 @@ struct Settings {
   std::string database;  ///< The name for messages.
   OpenMode mode;
   Limits limits;
-  std::uint32_t attempts;
-  std::optional<TableModel> table;
+  std::uint32_t attempts;           ///< How many failed attempts the history keeps; 0 turns it off.
+  std::optional<TableModel> table;  ///< The table to deliver from, unless that is biz_outbox_event.
   Duration timeout;
-  Duration look_every;
+  Duration look_every;  ///< How often a wait for work polls.
   std::shared_ptr<const IClock> clock;
   LogSink log;
 };
@@ -61,11 +61,12 @@ class Store : public backends::OpenStore {
     std::int64_t newest_attempt_id{0};
     std::int64_t attempt_id_at_last_trim{0};  ///< The value of newest_attempt_id at the last trim.
     bool last_claim_was_exhaustive{false};    ///< The last claim saw everything and got fewer events than its limit.
-    std::optional<ChangeTokens>
-        change_tokens{};  ///< From the last claim or wait. If empty, the next wait ends at once.
+    /// The hashes that the last claim or wait has read, and with which the next wait compares to detect new work
+    /// (remote_watch.hpp). If there are none, the next wait ends at once.
+    std::optional<ChangeTokens> change_tokens{};
     bool slow_replay_logged{false};
-    std::int64_t late_change_token{
-        0};  ///< Table::late_change_token() at the last has_news(); 0 after a claim that brought events.
+    /// Table::late_change_token() as has_news() last read it, or 0 after a claim that brought events.
+    std::int64_t late_change_token{0};
   };
 
   [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
@@ -86,6 +87,7 @@ class Store : public backends::OpenStore {
   void start_over() override;
   [[nodiscard]] NewWorkDetector& new_work_detector() { return scan_state_->new_work_detector; }
   [[nodiscard]] Timestamp now();
+  /// Returns true as soon as there may be something to claim or wake() is called, and false after the timeout.
   bool wait_for_work(Duration timeout);
   /// Implements ISubscriptionTables::wait() by sleeping, unless the server announces a commit.
   void wait_for_commit(Duration timeout);
@@ -95,10 +97,13 @@ class Store : public backends::OpenStore {
   [[nodiscard]] bool has_news();
   /// Like now(), but it never reopens the connection.
   [[nodiscard]] Timestamp now_in_transaction() { return settings_.clock ? settings_.clock->now() : connection().now(); }
+  /// A server has no cheap counter of other connections' commits, as SQLite has.
   [[nodiscard]] static std::optional<std::int64_t> commits() { return std::nullopt; }
   void wake() noexcept;
-  /// These two implement those of IServerConnection.
+  /// Has the server roll back a transaction of ours that stays silent for `lease` or the timeout, whichever is shorter,
+  /// so that a frozen relay does not keep its locks. The limit is only ever lowered.
   void limit_transactions(Duration lease);
+  /// Returns a handle to this store's connection. Given another store's handle, it first switches to that connection.
   [[nodiscard]] std::shared_ptr<void> share_connection(std::shared_ptr<void> other);
   /// While the result lives, no other store uses the connection.
   [[nodiscard]] std::unique_lock<std::recursive_mutex> lock_connection() {
@@ -155,7 +160,7 @@ class Store : public backends::OpenStore {
     Session(std::unique_ptr<Connection> opened, const Settings& settings);
     std::unique_ptr<Connection> connection;
     std::unique_ptr<backends::Table> table;
-    bool seed_index;
+    bool seed_index;  ///< See Store::seed_index().
     bool is_broken{false};
   };
   /// What the stores have in common that share a connection. `connection_mutex` guards the other members.
@@ -182,7 +187,8 @@ class Store : public backends::OpenStore {
   [[nodiscard]] virtual bool apply_rules() = 0;
   /// Is called before each piece of work. Throws StorageError if the server would show it wrong rows without an error.
   virtual void check_access(std::string_view /*doing*/) {}
-  /// Makes scans begin at the very front of their indexes, or again where they usually do.
+  /// With true, scans begin at the very start of their indexes, where they also find rows that were committed late.
+  /// With false, they may skip the start again.
   virtual void set_scans_from_index_start(bool /*does*/) {}
 
   /// Retries the task after failures that are known to have written nothing.

@@ -51,10 +51,13 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
   }
   bool writes_back_claims() const override { return table().writes_back_claims(); }
 
+  // Returns a number that changes when the application may have inserted rows. That is the newest key where the key is
+  // a rising id. Otherwise it is `adopted_pending_sign`, the number of pending rows, counted up to a small limit.
   std::int64_t change_token() override {
     return table().key_is_id() ? newest_key() : rows().integer(text("adopted_pending_sign"));
   }
-  // A row may be committed after one with a higher key, or be set back to pending.
+  // The newest key misses a row that is committed after one with a higher key, or is set back to pending. The number of
+  // pending rows shows those.
   std::int64_t late_change_token() override {
     return table().key_is_id() ? rows().integer(text("adopted_pending_sign")) : 0;
   }
@@ -66,6 +69,8 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
   }
 
  private:
+  // Locks the entry's row in waybill_note until the transaction ends. Returns false if there is no such row or, without
+  // `waits`, if another transaction holds it.
   bool lock_metadata_entry(const std::string& name, bool waits) override {
     try {
       Statement& lock = rows().get(rows().text("adopted_lock_note"), nullptr,
@@ -85,6 +90,7 @@ class ServerAdoptedTable final : public backends::AdoptedStore {
 
   Timestamp now() override { return connection_.now(); }
 
+  // Returns false if a unique key refuses the row as a duplicate.
   bool insert(Statement& row, const NewEvent& event) override {
     connection_.require_room(event);
     try {

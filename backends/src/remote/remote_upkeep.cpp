@@ -12,7 +12,8 @@
 namespace waybill::remote {
 namespace {
 
-/// Locks and returns the first finished events that may leave the table.
+/// Locks and returns up to `limit` events within `keys` that finished before `before`, and that no subscription still
+/// has to deliver.
 std::vector<std::int64_t> lock_removable_events(backends::Table& events, const backends::KeyBounds& keys,
                                                 Timestamp before, std::size_t limit) {
   return still_unowed(events, integers(finished_within(events, "finished", keys, before, limit)));
@@ -64,6 +65,8 @@ std::size_t change_events(Store& store, const EventFilter& filter, backends::Cha
         for (const Status status : filter.statuses)
           count += rows.run_for_ids(rows.text("reschedule_rows"), part, status);
       });
+    // Passes the change on: to the application's table if it is an adopted one, to the subscriptions, and to the daily
+    // counts if finished events may have changed.
     store.table().show(ids);
     if (change != Change::requeue) backends::note_changed(store.table(), ids);
     if (std::any_of(filter.statuses.begin(), filter.statuses.end(), is_final)) queue_days_of(store.rows(), ids);
@@ -76,6 +79,7 @@ std::size_t archive_events(Store& store, const backends::KeyBounds& keys, Timest
   return store.write("archive", [&] {
     Statements& statements = store.table().require(backends::Table::Use::archive);
     const std::vector<std::int64_t> ids = lock_removable_events(store.table(), keys, before, limit);
+    // If columns have been added to the table, these statements copy them to the archive too.
     std::optional<Statements> wider = with_added_columns(statements, ids);
     backends::in_parts(ids, [&](std::span<const std::int64_t> part) {
       note_gone(statements, part);
@@ -98,6 +102,7 @@ std::size_t purge_events(Store& store, const backends::RemovalScope& scope, Time
     if (count != 0) add_to_counter(table.upkeep(), "purged", static_cast<std::int64_t>(count));
     return count;
   });
+  // The call that finishes the purge also deletes the old rows of the history of attempts.
   if (scope.rest && purged < limit)
     store.write("purge", [&] { store.rows().named("forget_attempts").add(before, store.table().traits().name).run(); });
   return purged;

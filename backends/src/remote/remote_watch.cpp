@@ -1,6 +1,10 @@
 // Tells an idle relay cheaply whether a database server may have something to claim. It reads the first few entries of
 // the claim index (the "front") and hashes them into "change tokens", which differ from the previous ones when there
 // may be new work.
+//
+// The claim index is ordered by status and due time, so its entries come in the order of ClaimIndexFront::Kind: new
+// events (`fresh`), scheduled ones that are due and then those that are not (`_later`), dead events, and retries that
+// are due and then those that are not. A front that is cut off has all events of the kinds before its last entry's.
 
 #include "remote/remote_watch.hpp"
 
@@ -23,6 +27,8 @@ std::uint64_t hash_combine_nonzero(std::uint64_t hash, std::int64_t number) {
   return (hash ^ (hash >> 29U)) | (1ULL << 63U);
 }
 
+/// The query `index_front` has four columns: the status (pending or failed), whether the event is due (NULL if it has
+/// no due time), the id, and the retry_count (0 if the index lacks it).
 ClaimIndexFront::Kind kind_of_index_entry(const backends::Statement& row) {
   using enum ClaimIndexFront::Kind;
   const bool pending = static_cast<Status>(row.integer(0)) == Status::pending;
@@ -38,6 +44,7 @@ bool ClaimIndexFront::is_known_empty(Kind kind) const noexcept {
          std::none_of(entries.begin(), entries.end(), [&](const Entry& one) { return one.kind == kind; });
 }
 
+// The query limits pending and failed events separately, so its rows are put into the order of the index and cut here.
 ClaimIndexFront NewWorkDetector::read_claim_index_front() {
   backends::Statement& query = statements_.get(statements_.text("index_front"), nullptr,
                                                {{"tries", index_has_retry_count_ ? "retry_count" : "0"}});
@@ -61,11 +68,15 @@ ChangeTokens NewWorkDetector::tokens_at_claim(const ClaimIndexFront& front, Time
   return change_tokens;
 }
 
+// `next_count_at_` is set only while due events fill the front. The front and the counts are then not read again before
+// that time.
 ChangeTokens NewWorkDetector::change_tokens() {
   return std::chrono::steady_clock::now() < next_count_at_ ? tokens_for_full_front()
                                                            : tokens_from_index_front(read_claim_index_front());
 }
 
+// Compares hashes of the expired leases, and of the front's events that are not due yet, with those that were last
+// reported. So each change is reported once.
 bool NewWorkDetector::has_changes_beyond_tokens() {
   std::uint64_t expired = 0;
   for (const std::int64_t id : integers(statements_.named("expired").add(kMaxIndexFrontEntries)))
@@ -76,7 +87,12 @@ bool NewWorkDetector::has_changes_beyond_tokens() {
   return (was_front_truncated_ && has_changes_beyond_front()) || has_expired || has_new_time;
 }
 
-// The first count is that of the new events, and the last that of the dead ones.
+// Returns whether more events have become due, or fewer are dead, than at the last call. A dead event that has gone may
+// have unblocked its aggregate.
+//
+// The query `claimable_counts` returns one row of capped counts. The first is that of the new events, and the last that
+// of the dead ones. Those in between (their number depends on the dialect) count the events that have become due since
+// the last claim.
 bool NewWorkDetector::has_changes_beyond_front() {
   const backends::Query row(statements_.named("claimable_counts").add(last_claim_at_, last_claim_at_));
   if (!row->next()) return false;
@@ -111,6 +127,8 @@ ChangeTokens NewWorkDetector::tokens_from_index_front(const ClaimIndexFront& fro
   return change_tokens;
 }
 
+// Computes the tokens while due events that nobody takes fill the whole front, so that a new event would never show in
+// it. They hash the last counts, and the ids at the far end of the due pending events.
 ChangeTokens NewWorkDetector::tokens_for_full_front() {
   backends::Statement& query = statements_.get(statements_.text("last_due"), nullptr,
                                                {{"by_tries", index_has_retry_count_ ? "retry_count DESC," : ""}});

@@ -54,6 +54,7 @@ struct ChangeTokens {
 /// tokens then hash the newest due events instead, and the counts of all kinds, which are refreshed ten times a second.
 class NewWorkDetector {
  public:
+  /// `seed_index` says that the claim index has retry_count as its third column.
   NewWorkDetector(backends::Statements& statements, bool seed_index)
       : statements_(statements), index_has_retry_count_(seed_index) {}
 

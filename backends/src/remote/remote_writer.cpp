@@ -1,5 +1,12 @@
 // Implements BatchWriter, which appends events to the outbox on a database server so that each event number is stored
 // once, even if several writers insert it at the same time.
+//
+// The batch is inserted optimistically, and stored events are looked up only after a collision. A "row" is an index
+// into the batch. `given_ids_` has the id that each event got from the last INSERT that took it, or 0. It outlives a
+// repeated transaction, so that an event that we inserted before a lost COMMIT is not mistaken for a duplicate.
+//
+// Three queries look events up by their numbers: `find_numbers`, `find_archived_numbers`, and `find_numbers_now`, which
+// on MySQL is a locking read and so also sees rows that are newer than the transaction's snapshot.
 
 #include "remote/remote_writer.hpp"
 
@@ -17,6 +24,8 @@ constexpr std::size_t kMaxRowsPerStatement = 128;  // The most rows of one INSER
 // The bytes of all columns but payload and headers, at their widest in practice.
 constexpr std::size_t kRowOverheadBytes = 4096;
 constexpr int kMaxRoundsWithoutProgress = 16;
+/// One row of the statement `append`. The parameters are those of bind_event_row(). After create_time come update_time,
+/// publish_status, retry_count, version and deleted. {now} is the server's time.
 constexpr std::string_view kRowValuesSql =
     "(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, COALESCE(?, {now}), {now}, 0, 0, 0, 0)";
 constexpr std::string_view kRowValuesWithIdSql =
@@ -45,6 +54,9 @@ BatchWriter::BatchWriter(backends::Batch& batch, std::size_t statement_bytes)
         .push_back(index);
 }
 
+// Each round inserts the rows that are still missing. After a collision, those whose numbers are stored get their
+// results, and the rest go into the next round. A row that collides although its number is not stored has hit another
+// unique key, usually the id.
 std::vector<AppendResult> BatchWriter::run(Statements& statements) {
   results_.assign(events_.size(), AppendResult{});
   const std::vector<std::int64_t> earlier_ids = given_ids_;
@@ -72,8 +84,9 @@ std::vector<AppendResult> BatchWriter::run(Statements& statements) {
   return results_;
 }
 
-/// Deletes the rows that went in behind the first missing one, and adds them to `missing`. From then on each row has an
-/// INSERT of its own, so that none is deleted twice.
+/// A server may skip a row whose id is taken, and insert the rows after it. Ids must follow the order of the batch, so
+/// this deletes the rows that have overtaken the first missing one, and adds them to `missing`. From then on each row
+/// has an INSERT of its own, so that none is deleted twice.
 void BatchWriter::delete_out_of_order_rows(Statements& statements, Rows& missing) {
   if (missing.empty() || events_[missing.front()].id) return;  // An id that is given decides the order by itself.
   const auto overtakers = std::partition(inserted_rows_.begin(), inserted_rows_.end(),
@@ -104,6 +117,7 @@ void BatchWriter::delete_archived_duplicates(Statements& statements, const std::
   Rows inserted;
   for (const std::size_t index : first_occurrences_)
     if (results_[index].status == AppendStatus::inserted) inserted.push_back(index);
+  // An archived event is ours only if an earlier run inserted it, so the look-up compares with the ids of that run.
   const std::vector<std::int64_t> new_ids = std::exchange(given_ids_, earlier_ids);
   const Rows staying = resolve_already_stored(statements, inserted, "find_archived_numbers");
   for (const std::size_t index : staying) given_ids_[index] = new_ids[index];

@@ -1,5 +1,9 @@
 // A VFS (SQLite's interface to the file system) that reduces the number of system calls. It wraps another VFS, joins
 // adjacent writes, and reads ahead when small pages are read in sequence.
+//
+// Each connection has its own VFS, with one write buffer for its database and its WAL. Writes are buffered only while
+// the connection has announced a commit or a checkpoint (`current_work_`). Each file has a read-ahead buffer, which is
+// valid only while the file's `read_ahead_epoch` equals that of the VFS. So raising the latter discards both buffers.
 
 #include "sqlite/sqlite_batched_io.hpp"
 
@@ -63,8 +67,9 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     ((io.underlying_vfs_->*kMethods != nullptr ? void(io.vfs_.*kMethods = &forward_vfs<kMethods>) : void()), ...);
   }
 
-  /// Returns whether `read_ahead_buffer` has these bytes. If more can't be read, as at the end or near a bad sector, it
-  /// has not.
+  /// Returns whether `read_ahead_buffer` has the requested bytes. It fills the buffer once several reads in a row have
+  /// each moved a little forward. If that fails, as at the end of the file or near a bad sector, the count of such
+  /// reads is made negative, so that it does not try again within that stretch.
   bool read_ahead(int size, sqlite3_int64 offset) {
     if (size > kMaxPageBytesForReadAhead) return false;
     const sqlite3_int64 step = offset - std::exchange(last_read_offset, offset);
@@ -95,9 +100,9 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
     return SQLITE_OK;
   }
 
-  /// A write may be buffered only if SQLite is certain to make another call, and to heed its error, before it publishes
-  /// the data. A commit ends with its commit frame. Only a checkpoint that moves all frames ends by truncating the
-  /// database.
+  /// A write may be buffered only if SQLite is certain to make another call that flushes it, and to heed that call's
+  /// error, before others can see the data. In a commit that call is the write of the commit frame. In a checkpoint it
+  /// is the truncation of the database, which happens only if the checkpoint copies all frames.
   bool may_buffer_write() {
     if (is_wal) return io.current_work_ == Work::commit;
     return io.current_work_ == Work::checkpoint &&
@@ -114,7 +119,8 @@ struct alignas(8) BatchedIo::File : sqlite3_file {
       if (const int code = io.flush(); code != SQLITE_OK) return code;
     if (is_buffered && io.write_buffer_ == nullptr)
       io.write_buffer_.reset(new (std::nothrow) char[kMaxBufferedWriteBytes]);
-    // The second word of a frame's header is 0 unless the frame commits. All that follows it is written at once.
+    // SQLite writes a frame's header and its page separately. The header's second word is 0 unless the frame commits.
+    // Such a header flushes the buffer, and all that follows it is written at once.
     const bool commits = self.is_wal && size == kWalFrameHeaderBytes &&
                          std::memcmp(static_cast<const char*>(bytes) + 4, "\0\0\0", 4) != 0;
     if (commits) io.current_work_ = Work::other;

@@ -50,8 +50,8 @@ class BatchedIo {
   sqlite3_vfs vfs_{};
   sqlite3_vfs* underlying_vfs_{nullptr};
   Work current_work_{Work::other};
-  std::unique_ptr<char[]>
-      write_buffer_;  ///< The first `buffered_byte_count_` of them belong at `buffered_offset_` of `buffered_file_`.
+  /// Its first `buffered_byte_count_` bytes have yet to be written to `buffered_file_`, at `buffered_offset_`.
+  std::unique_ptr<char[]> write_buffer_;
   int buffered_byte_count_{0};
   sqlite3_int64 buffered_offset_{0};
   sqlite3_file* buffered_file_{nullptr};

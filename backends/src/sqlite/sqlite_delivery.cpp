@@ -1,9 +1,13 @@
-// Appends and claims events in a SQLite file, and settles them, that is, records the outcomes of their deliveries
-// (see sqlite_operations.hpp).
+// Appends and claims events in a SQLite file, and settles them, that is, records the outcomes of their deliveries (see
+// sqlite_operations.hpp).
 //
-// Two concerns shape the code. On a nearly full disk a batch may not fit, so writes are repeated with fewer events.
-// And the profile `device` spares flash memory: some commits are not synced, and the claim of a "probe" (a single
-// event that tests whether a destination is up again) is written only if its outcome changes the row.
+// Two concerns shape the code. On a nearly full disk a batch may not fit, so Store::fitting() repeats a write with
+// fewer events, and calls purge_for_room() if not even one fits. And the profile `device` spares flash memory: some
+// commits are not synced, and the claim of a "probe" (a single event that tests whether a destination is up again) is
+// written only if its outcome changes the row.
+//
+// Each settled event is reported to the claim scanner with hint(), because the next event of its aggregate may now be
+// claimable although the scanner's cursor has passed it.
 
 #include <sqlite3.h>
 
@@ -45,6 +49,8 @@ void make_wal_room(Store& store, std::uint64_t incoming, int& restarts_left) {
   store.write("append", [&] { add_to_counter(store.rows(), "wal_restarts", 1); });
 }
 
+/// Appends only when the WAL has room for the batch within its share of max_bytes. A reader can keep the WAL from
+/// starting over, so this tries at least kFewest times, and for up to kLongest, before it throws `full`.
 std::vector<AppendResult> append_within_max_bytes(Store& store, backends::Batch& batch) {
   constexpr int kFewest = 3;
   constexpr Duration kLongest = std::chrono::seconds{1};
@@ -117,7 +123,8 @@ bool may_leave_claims_unsynced(Store& store) {
 bool producers_write_claimed_rows(Store& store) { return store.table().traits().has_external_writers; }
 
 /// Decides whether a commit is synced at once. A single success may wait for the next commit's sync, provided that the
-/// previous success is on disk. A power cut then repeats at most one event.
+/// previous unsynced success is on disk. A power cut then repeats at most one event. That holds if this event is newer
+/// than all that existed at the previous one, because its append has synced the WAL since.
 Sync sync_mode_for(Store& store, std::span<const Settlement> settlements) {
   if (settlements.size() > 1 || !may_leave_claims_unsynced(store)) return Sync::now;
   if (settlements.empty()) return Sync::later;
@@ -163,7 +170,7 @@ SettleStatus settle_one(Store& store, const Settlement& settlement, Timestamp no
   if (settlement.command != Command::succeed) row.add(settlement.next_retry_time);
   if (settlement.command != Command::succeed && settlement.command != Command::release) row.add(reason);
   if (const auto charge = backends::attempt_charge_of(settlement)) row.add(charge->attempts, charge->limit);
-  // Otherwise no token could match.
+  // Another program may have left a leased row with a version or an owner that no token could match.
   if (settlement.command == Command::expire) repair_token_columns(store.rows(), token.id);
   if (row.run() == 0) return SettleStatus::fenced;
   if (is_failure(settlement.command) && store.keeps_attempts()) record_attempt(store, settlement, now);
@@ -214,13 +221,18 @@ void resolve_text_blob_duplicates(Store& store, ClaimResult& claimed) {
   if (std::erase_if(claimed.events, set_aside) != 0) claimed.more = true;
 }
 
-/// Returns true if nothing can become claimable without a commit. Searches and sweeps would have to run again.
+/// Returns true if nothing can become claimable until somebody commits, so that the relay may sleep without a timer.
+/// That takes an empty claim, no future due time, no lease that could expire, and no rows that have to be searched for
+/// or looked at again.
 bool needs_commit_for_new_work(Store& store, const ClaimResult& claimed) {
   return claimed.events.empty() && !claimed.more && !claimed.next_due && !claimed.rescan_in &&
          producers_write_claimed_rows(store) && !store.scanner().has_passed_rows() &&
          !first_integer(store.rows().get(queries::expired).add(Timestamp::max(), 1));
 }
 
+// `writes` is false for a probe whose claim is only kept in memory. SQLite's data_version changes with each commit of
+// another connection, and total_changes with each row that this one writes. Together they tell the scanner whether any
+// row can have changed since the last claim.
 ClaimResult claim_in_transaction(Store& store, const ClaimRequest& request) {
   store.scanner().set_rows_to_skip(store.refused_row_state());
   const bool writes =
@@ -248,6 +260,8 @@ ClaimResult claim_in_transaction(Store& store, const ClaimRequest& request) {
   return result;
 }
 
+/// Creates the index that a claim in aggregate order needs, if that is missing (sqlite_order_index.hpp). Only the
+/// claims of a write-once relay have a restriction, and those may put off the full index.
 void prepare_claim(Store& store, const ClaimRequest& request) {
   // A store with max_bytes may have no room for the index later.
   const bool may_defer = request.restriction != nullptr && store.options().max_bytes == 0;
@@ -295,6 +309,7 @@ std::size_t room_for_events(Store& store, std::size_t payload_bytes) {
                     [&] { return event_capacity_left(store.table().upkeep(), store.bounds(), payload_bytes); });
 }
 
+// If the disk had room only for a smaller claim, the next one starts a quarter above what has fitted.
 ClaimResult claim_events(Store& store, const ClaimRequest& request) {
   prepare_claim(store, request);
   ClaimResult result;
@@ -322,6 +337,8 @@ std::vector<SettleStatus> settle_events(Store& store, std::span<const Settlement
   return statuses;
 }
 
+// Settles the last batch and claims the next one in a single transaction. On a disk that is too full for that, they are
+// done `apart`, where each can be split further.
 ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   prepare_claim(store, request);
   const auto apart = [&]() -> ExchangeResult {
@@ -351,6 +368,9 @@ ExchangeResult exchange_events(Store& store, std::span<const Settlement> settlem
   return result;
 }
 
+// Marks events as succeeded that a write-once relay has delivered without a claim. With `purge`, a store without
+// subscriptions removes them instead. That raises `rollup_turn`, so that a rollup which has already read the table
+// discards its result.
 std::vector<SettleStatus> complete_events(Store& store, std::span<const Completion> events, bool purge) {
   const auto rollup_cursor = [&] {
     add_to_counter(store.rows(), "rollup_turn", 1);

@@ -1,6 +1,9 @@
 // Generates the SQL fragments with which Waybill reads and writes an application's existing table in SQLite.
 // common/dialect.hpp says what each method must return. The waybill_…() functions in this SQL are defined in
 // sqlite_table.cpp and sqlite_time_forms.cpp.
+//
+// In the fragments, `t` is the row of the application's table, and in_row() names one of its columns. `c` is the row in
+// a table of copies, which Waybill keeps for a table that has no status column.
 
 #include "sqlite/sqlite_dialect.hpp"
 
@@ -29,6 +32,10 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
     return "waybill_time(" + text + ", " + zone_literal() + ")";
   }
 
+  // Returns SQL that converts `value`, in microseconds, to the format in which the column keeps its times.
+  // waybill_time_like() takes that format from the first usable one of the samples: for this column and then for those
+  // like it, the row's own value (only in an UPDATE, where `value` is no parameter) and one from the table.
+  //
   // The format is detected when the statement runs, since a relay may have started on an empty table. Only a few rows
   // are sampled, so that a column that is NULL everywhere costs no scan.
   std::string written(std::string_view name, const std::string& value) const override {
@@ -43,7 +50,8 @@ class SqliteColumnTimes final : public backends::ColumnTimes {
                               (holds_epoch_numbers(column(name)) ? ", 1" : ", 0") +
                               (uses_waybill_format_ ? "" : samples) + ")";
     if (!in_row || name != "next_retry_time" || uses_waybill_format_) return fresh;
-    // The producer's due time keeps its spelling. Claims treat a time before 1970 as 1.
+    // A due time that is unreadable or has not changed stays as the producer wrote it. Claims treat a time before 1970
+    // as 1, so the comparison does too.
     return "CASE WHEN " + is_unreadable(name) + " OR max(" + read(name) + ", 1) = " + value + " THEN " +
            dialect_.in_row(column(name)) + " ELSE " + fresh + " END";
   }
@@ -183,7 +191,8 @@ class SqliteDialect final : public backends::Dialect {
     return {.name = column.name, .type = type, .collation = {}, .definition = type};
   }
   std::string index_column_sql(const Column& copy) const override { return quoted(copy.name); }
-  // The sign takes the value's affinity away. Otherwise the copy would be converted, and its index be useless.
+  // A unary plus takes the value's affinity away. Otherwise SQLite would convert the copy's column for the comparison,
+  // and could not use its index.
   std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     return copy.type == "text" ? "+" + value : value;
   }

@@ -35,7 +35,9 @@ class OrderIndex {
   }
   void ask_for_whole() noexcept { wants_full_index_ = true; }
 
-  /// Call it in the claim's transaction, since another connection may have replaced the index.
+  /// Returns whether idx_outbox_order exists. Call it in the claim's transaction, since another connection may have
+  /// replaced the smaller index by it. In that case the next create() and note_created() only bring this object up to
+  /// date.
   [[nodiscard]] bool is_whole() {
     if (known_index_ == KnownIndex::whole) return true;
     if (!has_index(statements_, kFullIndexName)) return false;

@@ -1,5 +1,8 @@
 // Makes Waybill pause after it has held SQLite's write lock for a while. SQLite has no queue for that lock, so other
 // programs would otherwise hardly ever get it.
+//
+// A program that waits for the lock sleeps in SQLite's busy handler between its tries, so a pause must outlast one such
+// sleep. All Waybill processes on a file share one Pace through the file `PATH-mark`, and so pause together.
 
 #include "sqlite/sqlite_pace.hpp"
 
@@ -27,6 +30,13 @@ Pace::Time busy_handler_sleep_after(Pace::Time waited) {
 
 }  // namespace
 
+// Records that the lock was taken at `now`, and returns for how long the caller must release it again, or 0.
+//
+// `lock_time_without_pause_` is a debt: time with the lock adds to it, and time without the lock pays it off at half
+// that rate. A stretch of work begins at `work_started_at_`, which lies in the future during a pause. `commits` is the
+// file's count of commits. If Waybill's own commits don't account for it, another program is writing (`sharing`), and a
+// small debt already causes a pause of about twice its length. Otherwise a pause comes only after a longer stretch, is
+// as short as possible, and is skipped if no other program has the file open.
 Pace::Time Pace::take(Time now, std::uint32_t commits, const std::function<bool()>& is_shared) {
   const Time free_from =
       lock_released_at_ >= lock_taken_at_ ? lock_released_at_ : now;  // The holder may not have reported yet, or died.
@@ -63,11 +73,14 @@ bool Pace::is_busy() const {
   return lock_time_without_pause_ >= kMaxLockTimeWithOtherWriter / 2 || work_started_at_ > lock_taken_at_;
 }
 
+// The file's counter has 32 bits and wraps around, so the difference is compared.
 bool Pace::has_uncounted_commits(std::uint32_t commits) const {
   return lock_taken_at_ != Time{0} &&
          static_cast<std::int32_t>(commits - static_cast<std::uint32_t>(expected_commit_count_)) > 0;
 }
 
+// This value was read from the shared file. It replaces `own` if it is newer and all its times are plausible, which
+// they need not be if the file is damaged or dates from before a reboot.
 bool Pace::supersedes(const Pace& own, Time now) const {
   const auto within = [](Time time, Time latest) { return time >= Time{0} && time <= latest; };
   return lock_taken_at_ > own.lock_taken_at_ && within(lock_taken_at_, now) && within(lock_released_at_, now) &&

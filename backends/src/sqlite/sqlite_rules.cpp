@@ -42,7 +42,8 @@ SqliteOptions with_values(SqliteOptions options, const RuleValues& values) {
   options.max_events = detail::parse_number<std::uint64_t>(values.at("max_events")).value_or(0);
   options.max_bytes = parse_bytes(values.at("max_bytes")).value_or(0);
   options.on_full = values.at("on_full") == "reject" ? OnFull::reject : OnFull::drop_oldest;
-  // An order without drops is a mistake in one URL, but a rule may wait for the limit that gives it a use.
+  // In a URL, a drop_order without anything that drops events is an error. As a rule it is only ignored, since a later
+  // rule may add the limit.
   const bool drops = options.on_full == OnFull::drop_oldest && (options.max_events != 0 || options.max_bytes != 0);
   options.drop_order = detail::parse_drop_order(drops ? values.at("drop_order") : "");
   options.time_zone = values.at("time_zone");
@@ -53,6 +54,7 @@ SqliteOptions with_values(SqliteOptions options, const RuleValues& values) {
     options.verify = recover == "verify";
     options.quarantine = options.verify || recover == "quarantine";
   }
+  // A store with max_bytes or on a device keeps no history of attempts, unless the user has asked for one.
   const bool asks_for_attempts = options.attempts != SqliteOptions{}.attempts ||
                                  std::count(options.named.begin(), options.named.end(), "attempts") != 0;
   if (!asks_for_attempts && (options.max_bytes != 0 || options.profile == SqliteProfile::device)) options.attempts = 0;

@@ -1,5 +1,10 @@
 // Implements sqlite::Store, an open SQLite file: how it is opened and recovered, how a transaction gets the write lock
 // without starving other programs, and how it gets room on a full disk.
+//
+// "Rules" are settings that are kept in the store itself, in a metadata entry (a "note"), and are merged with the
+// options of each process. The "mark" is the file `PATH-mark`, which holds the highest event id so far and the shared
+// state of the write pacing. The "reserve" is disk space held in `PATH-reserve`, which a transaction with `draw` may
+// use. A damaged file is either "salvaged" (rebuilt in place) or "quarantined" (moved away, for a fresh store).
 
 #include "sqlite/sqlite_store.hpp"
 
@@ -121,6 +126,8 @@ Store::Session::Session(const SqliteOptions& options)
       table(open_table(connection, options)),
       scanner(table->rows()) {}
 
+// The rules say how to open and recover the file, but are stored in it. So it is first opened under their copy in
+// `PATH-rules`, if there is one. Then the real rules are read, and if they give other options, it is opened again.
 Store::Store(const SqliteOptions& options)
     : requested_options_(with_clock_and_boot(options)), options_(with_derived_options(requested_options_)) {
   const backends::OptionRules asked = option_rules(options);
@@ -172,6 +179,8 @@ bool Store::is_recovery_enabled() const noexcept {
   return (options_.salvage || options_.quarantine) && options_.mode != OpenMode::read_only;
 }
 
+// With `damage_seen`, recovery checks the whole file first. Without it, an opening that runs into damage is repeated
+// that way. Returns true if a fresh store was started.
 bool Store::open(bool damage_seen) {
   try {
     return open_once(damage_seen);
@@ -195,7 +204,7 @@ bool Store::open_once(bool damage_seen) {
     recovery = recover_if_damaged(options_, suspicion, [&] { create_tables(options_); });
     if (suspicion == DamageSuspicion::damage) clear_suspected_damage(path);
   }
-  // Without a salvage, nobody would ever take the record back.
+  // `init` without recover=salvage removes the report in `PATH-damage`, which might otherwise stay for ever.
   if (!options_.salvage && options_.mode == OpenMode::create) write_damage_report(path, {});
   if (!recovery.fresh && options_.mode == OpenMode::create) create_tables(options_);
   session_ = std::make_unique<Session>(options_);
@@ -291,6 +300,8 @@ void Store::require_file_not_moved() {
   }
 }
 
+// Runs `work` in one write transaction. The pacer can only be asked once the lock is held. If it demands a pause, the
+// empty transaction is rolled back, and begun again after the pause. All pauses together last `patience` at most.
 void Store::transact_once(Purpose purpose, bool draw, const Task& work) {
   Duration patience = options_.busy_timeout / 4;  // Other threads wait for this turn, with the same timeout.
   for (Duration rest{0};; patience -= rest) {
@@ -333,6 +344,9 @@ Bounds Store::bounds(const DropOrder* order) {
   return table().traits().bounded ? bounds_of(options_, connection(), order) : Bounds{};
 }
 
+// Waits for the other threads of this process, and runs the transaction. If the disk is full, it empties the WAL and
+// tries once more, now with the reserve. If that fails too although the WAL is empty, it sets `was_disk_full_`, which
+// tells fitting() that a smaller transaction may help. BufferFull is about the store's limits, and is not retried.
 void Store::transact_in_writer_queue(Purpose purpose, const Task& work) {
   const WriterQueue::Turn turn(*writer_queue_, options_.busy_timeout);
   for (const bool draw : {false, true}) {
@@ -353,6 +367,8 @@ void Store::transact_in_writer_queue(Purpose purpose, const Task& work) {
   }
 }
 
+// Calls `step` with `most`, and with a quarter as many each time that the disk is too full. If not even 1 fits,
+// `last_resort` may free space for another try. Returns the count that has fitted.
 std::size_t Store::fitting(std::size_t most, LastResort last_resort, const std::function<void(std::size_t)>& step) {
   for (;;) {
     try {

@@ -56,7 +56,7 @@ class Store final : public backends::OpenStore {
     std::int64_t data_version_at_last_claim{-1};     ///< The data_version at the last claim.
     int total_changes_at_last_claim{0};              ///< The rows that this connection had changed by then.
     std::size_t claim_limit_on_full_disk{SIZE_MAX};  ///< On a full disk, a few more events than fitted last time.
-    bool published_index{false};                     ///< The index is known to exist.
+    bool published_index{false};                     ///< The index for replays is known to exist.
     bool changed{true};                              ///< This connection has changed something since its last claim.
     bool had_wal_at_open{false};              ///< The file had a WAL when it was opened, so it had not been closed.
     std::int64_t id_at_last_part{INT64_MAX};  ///< The newest id when maintenance last removed events.
@@ -88,6 +88,7 @@ class Store final : public backends::OpenStore {
   bool wait_for_work(Duration timeout);
   void wait_for_commit(Duration timeout);
   [[nodiscard]] Timestamp now_in_transaction() { return now(); }
+  /// Returns a number that changes whenever another connection commits.
   [[nodiscard]] std::optional<std::int64_t> commits() {
     return guarded("subscriptions", [&] { return connection().data_version(); });
   }
@@ -121,6 +122,7 @@ class Store final : public backends::OpenStore {
   void run_recovering(const Task& task);
   void require_file_not_moved();
   void transact_in_writer_queue(Purpose purpose, const Task& work);
+  /// With `draw`, the transaction may use the disk space of the reserve.
   void transact_once(Purpose purpose, bool draw, const Task& work);
 
   SqliteOptions requested_options_;

@@ -47,7 +47,12 @@ void sql_partition(sqlite3_context* call, int /*count*/, sqlite3_value** values)
   sqlite3_result_int64(call, Partitions::hash_of(aggregate_id) % Partitions::kCount);
 }
 
-/// SQLite accepts any bytes as text. Only waybill's statements call these functions; the file never names them.
+/// Registers these functions. Only Waybill's statements call them, and the file never names them, so other programs can
+/// use it without them. The first two exist because SQLite accepts any bytes as text.
+/// - waybill_is_utf8(x) is 1 if the bytes are valid UTF-8, and else 0.
+/// - waybill_text(x) is the bytes as a text, or NULL if text_of_bytes() finds none in them.
+/// - waybill_hash(x) is a hash of the bytes.
+/// - waybill_partition(x) is the partition of an aggregate id.
 void register_sql_functions(sqlite3* db) {
   for (const auto& [name, function] : {std::pair{"waybill_is_utf8", &sql_is_utf8},
                                        {"waybill_text", &sql_text},
@@ -115,8 +120,9 @@ class SqliteOwnTable final : public backends::OwnTable {
   Connection& connection_;
   const SqliteOptions& options_;
   std::unique_ptr<const DropOrder> drop_order_;
-  std::optional<std::uint64_t>
-      unfinished_count_;  ///< With max_events, the number of unfinished events after the last append.
+  /// With max_events, the number of unfinished events after the last append. It spares the next append a count,
+  /// provided that change_counters() shows that nothing else has been written since.
+  std::optional<std::uint64_t> unfinished_count_;
   ChangeCounters changes_at_last_count_{};
 };
 

@@ -18,7 +18,8 @@
 namespace waybill::testing {
 namespace {
 
-// With these, a step reads only the rows that the connection has changed. An update hook would replace the program's.
+// These temporary triggers list the ids of the rows that the connection changes, so that a step reads only those. An
+// update hook would do the same, but would replace one that the program has installed.
 constexpr const char* kCreateChangeTriggersSql = R"(
 CREATE TEMP TABLE IF NOT EXISTS waybill_test_changes (id INTEGER);
 CREATE TEMP TRIGGER IF NOT EXISTS waybill_test_insert AFTER INSERT ON main.biz_outbox_event
@@ -58,8 +59,9 @@ class OutboxMirror {
     synced_total_changes_ = sqlite3_total_changes(connection_);
   }
 
-  /// An outage has thousands of probes, and a commit for each would take seconds. So rows are written within a run only
-  /// when the program has changed the database, or when an event has finished, which makes room for an append.
+  /// Synchronises before a step of the relay, but only if the database has changed, or if an event has finished or was
+  /// purged, which makes room for an append. An outage has thousands of probes, and a commit for each would take
+  /// seconds.
   void prepare_step() {
     if (sqlite3_get_autocommit(connection_) == 0)
       throw StorageError(ErrorCode::invalid, "a transaction is still open; commit or roll back before the relay runs");
@@ -121,6 +123,8 @@ class OutboxMirror {
     memory_copy_->announce();
   }
 
+  /// Brings the copy of one event up to date with its row, unless that is as the last sync() left it. The row's times
+  /// are from the writer's clock, so those that mean "now" are replaced by the test's clock.
   void read_row(sqlite::Statements& statements, std::int64_t id) {
     std::optional<Event> row =
         first_event(statements.get("SELECT {columns} FROM biz_outbox_event WHERE id = ? AND deleted = 0").add(id));
@@ -131,7 +135,7 @@ class OutboxMirror {
     forget(id);
     if (!row) return;
     if (const Event* replaced = memory_copy_->find(row->event_no))
-      forget(replaced->id);  // INSERT OR REPLACE tells nobody.
+      forget(replaced->id);  // INSERT OR REPLACE has deleted it without firing the trigger.
     synced_rows_[id] = *row;
     if (!ids_with_create_time_.contains(id)) row->create_time = created;
     if (row->next_retry_time == row->update_time) row->next_retry_time = now;  // "At once", by the writer's clock.
@@ -151,7 +155,8 @@ class OutboxMirror {
     synced_rows_.erase(id);
   }
 
-  // An archived event keeps its row until it is purged, so that its number stays taken.
+  // Writes the delivery state of the events that have changed in the copy to their rows, and deletes the rows of purged
+  // ones. An archived event keeps its row until it is purged, so that its number stays taken.
   void write_rows(sqlite::Statements& statements) {
     IdSet& ids = *memory_copy_->table.changed;
     if (std::exchange(synced_purged_count_, memory_copy_->purged) != memory_copy_->purged)

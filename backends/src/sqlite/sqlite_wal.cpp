@@ -15,6 +15,8 @@
 namespace waybill::sqlite {
 namespace {
 
+/// Returns a block of the WAL's index (`PATH-shm`) as 32-bit words, or nullptr if it can't be mapped. Other processes
+/// write to it at any time.
 const volatile std::uint32_t* index_block(sqlite3_file* database, int number) {
   constexpr int kIndexBlockBytes = 32768;
   volatile void* block = nullptr;
@@ -24,8 +26,9 @@ const volatile std::uint32_t* index_block(sqlite3_file* database, int number) {
   return static_cast<const volatile std::uint32_t*>(block);
 }
 
-// Before 3.51.3 SQLite may lose a commit that is made during a checkpoint. Its own modes that take the write lock go on
-// without it when it is busy. If that happens here, the next commit tries again.
+// The WAL hook, which SQLite calls after each commit. It checkpoints a long WAL under the write lock, because before
+// 3.51.3 SQLite may lose a commit that is made during a checkpoint. It takes that lock itself, since SQLite's own modes
+// that take it go on without it when it is busy. If it is busy here, the next commit tries again.
 int checkpoint_if_long(void* given, sqlite3* db, const char* name, int frames) noexcept {
   const auto& limits = *static_cast<const CheckpointLimits*>(given);
   if (sqlite3_stricmp(name, "main") != 0) {
@@ -46,7 +49,8 @@ int checkpoint_if_long(void* given, sqlite3* db, const char* name, int frames) n
 
 }  // namespace
 
-// SQLite holds no lock on the WAL that closing it would drop.
+// The WAL begins with a magic number, and has the page size as a big-endian word at the offset 8. Unlike the database,
+// it may be opened with a descriptor of our own, since SQLite holds no lock on it that closing that would drop.
 std::uint32_t wal_page_size(const std::string& wal_path) {
   std::array<char, 12> head{};
   std::ifstream(wal_path, std::ios::binary).read(head.data(), head.size());
@@ -83,6 +87,8 @@ bool will_checkpoint_all_frames(sqlite3_file* database) {
   return index.is_known && index_block(database, 0)[32] == index.frames;  // The word nBackfillAttempted.
 }
 
+// Each block of the index begins with an array that has the page number of each frame. In the first block, the index's
+// header takes the first words of that array.
 std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t first, std::uint32_t end) {
   constexpr std::uint32_t kHeaderWords = 34;
   constexpr std::uint32_t kEntries = 4096;  // A block begins with so many, less the header in the first one.
@@ -96,6 +102,8 @@ std::vector<std::uint32_t> pages_of_frames(sqlite3_file* database, std::uint32_t
   return pages;
 }
 
+// After a failed sync, Linux marks the pages as written although they are not. Writing the same bytes again makes the
+// next sync include them.
 void write_wal_again(sqlite3* db, std::int64_t end) {
   sqlite3_file* wal = open_file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
   std::int64_t size = wal == nullptr ? 0 : size_of(wal);

@@ -41,7 +41,8 @@ std::string zone_of_process() {
   return name.starts_with(':') ? name.substr(1) : name;
 }
 
-/// An existing table has a zone of its own, which the store's option would override.
+/// Returns whether the store is on one of Waybill's own tables. An existing table of the application's has a zone of
+/// its own, which the store's option would override.
 bool is_for_own_tables(const Url& store, const OpenContext& context) {
   const std::string* table = store.option("table");
   return !context.table && store.option("layout") == nullptr &&
@@ -61,6 +62,9 @@ bool was_store_used(backends::Statements& statements) try {
 
 }  // namespace
 
+// Returns the value for the store's option `time_zone`, or an empty text to leave it unset. A driver may say `local` or
+// `auto` for the zone of its process, and `server` for the server's. If the server's zone is known only by today's
+// offset, the driver's name for it is used, since that follows daylight saving time.
 std::string zone_for_new_store(std::string_view driver_url, const Url& store, const OpenContext& context) {
   std::string name = zone_option_of(driver_url);
   if (name.empty() || (store.scheme != "mysql" && store.scheme != "mariadb")) return {};

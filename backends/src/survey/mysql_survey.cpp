@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kMysqlOutboxNamesSql = R"(SELECT table_name FROM information_schema.tables
     WHERE table_schema = DATABASE() AND table_type <> 'VIEW' AND LOWER(table_name) LIKE '%outbox%' ORDER BY 1)";
-/// The second column says whether the offset is another in one of the next three seasons.
+/// Returns the name of the server's zone, and whether its offset will be another in 3, 6 or 9 months.
 constexpr std::string_view kMysqlTimeZoneSql =
     R"(SELECT @@global.time_zone, COUNT(DISTINCT TIMESTAMPDIFF(SECOND, moment,
         CONVERT_TZ(moment, '+00:00', @@global.time_zone))) > 1
@@ -29,7 +29,8 @@ class SurveyedMysql final : public ISurveyedDatabase {
     return {mysql::server_finding(connection_), mysql::writability_finding(connection_)};
   }
 
-  // The zone SYSTEM has only an abbreviation, and CST alone stands for three.
+  // A zone without a usable name is described by its offset. That holds for SYSTEM, of which the server tells only an
+  // abbreviation, and CST alone stands for three zones.
   std::optional<ServerZone> zone() override {
     const Duration offset = backends::server_offset(statements()).value_or(Duration{0});
     const backends::Query row(statements().get(kMysqlTimeZoneSql));

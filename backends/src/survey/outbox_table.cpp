@@ -1,5 +1,8 @@
 // Finds the outbox table in an application's database, and its layout: the known design that its columns follow, such
 // as Debezium's.
+//
+// A TableModel maps a table's columns to the fields of an event. Waybill keeps the delivery state of an application's
+// table in a separate "delivery table", which `init` creates.
 
 #include "survey/outbox_table.hpp"
 
@@ -41,7 +44,9 @@ FoundOutbox own_outbox(Statements& statements) {
           .is_application_owned = table_exists && backends::tolerating({ErrorCode::denied}, is_application_owned)};
 }
 
-/// The name follows from the table's, so that the next survey finds the state of its deliveries again.
+/// Returns the model with a delivery table of its own if the default one serves another table, or if that separate one
+/// exists already. Otherwise, or if the user has named one, returns nothing. The name is derived from the table's, so
+/// that the next survey finds the state of its deliveries again.
 std::optional<TableModel> model_with_separate_delivery(Statements& statements, const TableModel& chosen,
                                                        const std::string& table) {
   if (chosen.delivery_table != TableModel{}.delivery_table) return std::nullopt;
@@ -117,6 +122,8 @@ FoundOutbox named_outbox(Statements& statements, const std::string& name, const 
           .has_integer_key = key != nullptr && backends::holds_integers(*key)};
 }
 
+// Tries each known layout under its usual table name, and then on every other table that has "outbox" in its name.
+// Returns the one table that fits, or else Waybill's own, which need not exist yet.
 FoundOutbox search_outbox(ISurveyedDatabase& database) {
   Statements& statements = database.statements();
   const std::vector<std::string> layouts = outbox_layouts();

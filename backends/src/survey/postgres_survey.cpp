@@ -15,8 +15,9 @@ constexpr std::string_view kPostgresOutboxNamesSql = R"(/* report */
                 ELSE (SELECT nspname FROM pg_namespace WHERE oid = relnamespace) || '.' || relname END
     FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname ILIKE '%outbox%'
       AND (pg_table_is_visible(oid) OR has_table_privilege(oid, 'SELECT')) ORDER BY 1)";
-/// Takes the store's schema, a table, and the rights that are needed on it. Returns the role, and for each thing that
-/// it lacks those words of a GRANT: on the schema, on the table, and on the tables that another role's `init` has made.
+/// Takes the store's schema, a table, and the rights that are needed on it. Column 0 is the role. The other three each
+/// have the words `PRIVILEGES ON OBJECT` of a GRANT that it lacks, or are empty: for the schema (or the database, if
+/// the schema is yet to be created), for the table, and for the tables that another role's `init` has made.
 constexpr std::string_view kMissingPrivilegesSql = R"(/* report */
     SELECT quote_ident(current_user),
         CASE WHEN place IS NULL THEN CASE WHEN has_database_privilege(current_database(), 'CREATE') THEN ''
@@ -34,6 +35,8 @@ constexpr std::string_view kMissingPrivilegesSql = R"(/* report */
                          'biz_event_stat', 'biz_message_event', 'biz_message_event_archive'))), '')
     FROM (SELECT to_regnamespace(quote_ident(COALESCE(NULLIF(?::text, ''), current_schema(), 'public')))::oid AS place,
                  to_regclass(?::text)::oid AS outbox, ?::text AS rights) AS asked)";
+/// Takes a table, and returns the publications that publish its inserts or those of its partitions and children (its
+/// `family`). Waybill's own are recognised by their comment, and left out.
 constexpr std::string_view kForeignPublicationsSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
@@ -41,7 +44,9 @@ SELECT pubname::text FROM pg_publication
 WHERE pubinsert AND (puballtables OR oid IN (SELECT prpubid FROM pg_publication_rel WHERE prrelid IN (TABLE family))
         OR EXISTS (SELECT FROM pg_get_publication_tables(pubname::text) WHERE relid IN (TABLE family)))
     AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %' ORDER BY 1)";
-/// A subscriber of PostgreSQL's own replication has the name of its slot, and is no connector.
+/// Returns the logical slots of this database that are not Waybill's. The columns are the name, the plugin, whether it
+/// looks like Debezium's, and why Waybill can't read it (or an empty text). A slot whose reader has the slot's own name
+/// serves a subscriber of PostgreSQL's built-in replication and no connector, so it is left out.
 constexpr std::string_view kForeignSlotsSql = R"(/* report */
     SELECT slot_name::text, plugin::text,
         concat_ws(' ', slot_name, plugin, application_name) ~* 'debezium|dbz|decoderbufs',
@@ -74,6 +79,7 @@ class SurveyedPostgres final : public ISurveyedDatabase {
     return {postgres::run_server_side_check(statements(), "server"), std::move(writes)};
   }
 
+  // A slot with the plugin pgoutput sees the table only through a publication, so without one it does not count.
   std::optional<OtherReaders> other_readers(const std::string& table) override {
     const std::string quoted = statements().driver().dialect->quoted_table(table);
     OtherReaders others{.publications = texts_of(statements().get(kForeignPublicationsSql).add(quoted))};

@@ -1,6 +1,11 @@
 // Implements survey_database(). A survey inspects an application's database without changing it, and decides how to
 // deliver from it: which table is the outbox, whether to poll it or to follow the log, and in which zone its times are.
 // The result is a URL for the store or the log, and findings that explain the decision.
+//
+// A "connector" is another program, such as Debezium, that sends the table's rows today, and whose replication slot the
+// relay may take over. The option `existing` says whether the rows that are there already are delivered or skipped. A
+// "delivery table" holds the delivery state for an application's table, and shows that `init` has set it up for
+// polling.
 
 #include "waybill/backends/survey.hpp"
 
@@ -40,6 +45,8 @@ struct LogSurvey {
   Finding obstacle{Finding::Level::error, "log", "this build has no source for this database's log", {}};
 };
 
+/// Checks whether the log can be followed. The result's URL keeps only the options that a log accepts. If nothing is in
+/// the way, its obstacle has the level `ok`.
 LogSurvey survey_log([[maybe_unused]] const Url& url, [[maybe_unused]] const FoundOutbox& outbox) {
   LogSurvey log;
 #ifdef WAYBILL_WITH_LOG
@@ -82,6 +89,8 @@ class Survey {
     database_ = connect_for_survey(url_, context_);
   }
 
+  /// The log is followed if the URL or a takeover names a slot or a publication. It is also chosen for a table that has
+  /// no status column and is not set up for polling yet, provided that it can be followed. All other tables are polled.
   DatabaseSurvey run() {
     for (Finding& finding : database_->server_findings()) add(std::move(finding));
     choose_table();
@@ -115,7 +124,8 @@ class Survey {
  private:
   using Level = Finding::Level;
 
-  /// `doctor` lets a replica and an account that only reads pass, with advice, since they serve a monitor.
+  /// Adds a finding, and raises it to a warning if it has advice. `doctor` rates a replica or an account that only
+  /// reads as `ok` with advice, since they serve a monitor, but they won't do for a relay.
   void add(Finding finding) {
     if (!finding.advice.empty()) finding.level = std::max(finding.level, Level::warning);
     result_.findings.push_back(std::move(finding));
@@ -166,6 +176,8 @@ class Survey {
     }
   }
 
+  /// Puts the connector's slot and publication into the log's options, so that the relay goes on where the connector
+  /// stops. If the slot can't be read, or the URL names another, the two have to overlap for a while instead.
   void plan_slot_takeover(const ForeignSlot& slot, const OtherReaders& others) {
     if (existing().empty()) url_.query.emplace_back("existing", "skip");
     std::erase(log_options_.query, std::pair<std::string, std::string>{"slot", slot.name});
@@ -205,7 +217,8 @@ class Survey {
            {}});
   }
 
-  /// A preset has no use for the indexes that MySQL gets by default, so a store that lacks them is ready.
+  /// Returns the URL with `indexes=lean`, unless it has that option. A preset has no use for the further indexes that
+  /// MySQL gets by default, so a store that lacks only those must not count as needing `init`.
   [[nodiscard]] Url url_with_lean_indexes() const {
     Url url = url_;
     if (url.option("indexes") == nullptr) url.query.emplace_back("indexes", "lean");
@@ -226,7 +239,8 @@ class Survey {
     for (Finding& finding : database_->check_init_privileges(outbox_.name, outbox_.status)) add(std::move(finding));
   }
 
-  /// A user's table is read in the server's zone anyway. A store that exists keeps its zone, since `init` would
+  /// Adds the server's zone to the URL if it is not UTC, and the store is a new one on Waybill's own table. An
+  /// application's table is read in the server's zone anyway. A store that exists keeps its zone, since `init` would
   /// rewrite all its times for another.
   void choose_zone() {
     std::optional<ServerZone> zone = database_->zone();

@@ -40,9 +40,9 @@ class ISurveyedDatabase {
   /// Returns the names of the tables that this account sees and that have "outbox" in their name.
   [[nodiscard]] virtual std::vector<std::string> outbox_names() = 0;
   [[nodiscard]] virtual std::vector<Finding> server_findings() = 0;
-  /// Returns nothing unless Waybill's own tables keep times without a zone here.
+  /// Returns the server's zone where Waybill's own tables keep times without a zone, as on MySQL, and else nothing.
   [[nodiscard]] virtual std::optional<ServerZone> zone() { return std::nullopt; }
-  /// Returns nothing unless the server keeps a place in its log for each reader.
+  /// Returns nothing unless the server keeps a place in its log for each reader, as PostgreSQL does with its slots.
   [[nodiscard]] virtual std::optional<OtherReaders> other_readers(const std::string& /*table*/) { return std::nullopt; }
   /// Says whether this account could run `init` and then deliver from the table, which may be yet to be created. An
   /// empty `status` column means that the table is never updated.

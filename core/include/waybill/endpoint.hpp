@@ -82,12 +82,14 @@ class EndpointQuota {
   [[nodiscard]] bool allows_retry(const RetryLimits& limits, const Endpoint& endpoint);
 
   bool is_claiming_retries_{false};
-  std::array<const std::size_t*, 2>
-      last_allowed_retry_limits_{};  ///< The RetryLimits of the event allowed last, if any.
+  // A limit is identified by its address within the routes. allows() remembers which limits apply to its event, and
+  // take() counts the event against them. These two point to RetryLimits::all and to the endpoint's entry in
+  // RetryLimits::most, or are nullptr.
+  std::array<const std::size_t*, 2> last_allowed_retry_limits_{};
   const RouteFilter* routes_{nullptr};
   const std::size_t* last_allowed_limit_{nullptr};  ///< The limit of the event allowed last, if any.
-  std::map<const std::size_t*, std::size_t>
-      claimed_count_by_limit_;  ///< The map counts the events taken under each limit.
+  /// How many events the claim has taken under each limit.
+  std::map<const std::size_t*, std::size_t> claimed_count_by_limit_;
   std::size_t probes_claimed_{0};
 };
 

@@ -105,12 +105,15 @@ class EndpointBreakers {
   [[nodiscard]] Timestamp probe_time(const Event& event) const;
   /// Returns when the next pause ends, or nullopt if there is none.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now) const;
+  /// Adds the paused and the failing endpoints to `state`.
   void describe(DestinationState& state) const;
 
   void set_probing(Probing probing) noexcept { probing_ = probing; }
-  /// Call it after report(), with one weight for each event. It does nothing under the default Probing.
+  /// Tracks which endpoints are "failing": they can be reached, but their events keep failing. Call it after report(),
+  /// with one weight for each event. It does nothing under the default Probing.
   void count_failures(std::span<const Event> events, std::span<const Outcome> outcomes,
                       std::span<const FailureWeight> weights, Timestamp now, News& news);
+  /// Adds to `limits` how many failed events a claim may take for each endpoint whose breaker holds retries back.
   void limit_retries(RetryLimits& limits, Timestamp now) const;
   /// Returns whether the failures since the last delivery are those of a few endpoints, so that others may be well.
   [[nodiscard]] bool explain_failures() const noexcept;
@@ -119,6 +122,7 @@ class EndpointBreakers {
   [[nodiscard]] bool is_full() const noexcept { return entries_.size() >= kMost; }
   /// Remembers the endpoint from now on, if there is room, and lets `change` have its breaker.
   void change(const FailureUnit& unit, const std::function<void(Breaker&)>& change);
+  /// Visits each endpoint whose breaker has a FailureRun, that is, failures since its last delivery.
   void for_each_run(const std::function<void(const FailureUnit&, const Breaker&)>& visit) const;
 
  private:
@@ -126,8 +130,8 @@ class EndpointBreakers {
     Breaker breaker;
     std::optional<Timestamp> down_since{};  ///< The time is empty while the endpoint ramps up.
     std::string error{};
-    bool maybe_all{false};
-    Timestamp heard{};
+    bool maybe_all{false};              ///< Its last refusal may have been host-wide, so it shares the host's probe.
+    Timestamp heard{};                  ///< The last outcome that changed the entry. An idle entry is forgotten.
     std::optional<Timestamp> probed{};  ///< The time is the start of the probe that is under way.
   };
   using Entries = std::map<Endpoint, Entry>;
@@ -148,20 +152,20 @@ class EndpointBreakers {
   BreakerOptions options_;
   Probing probing_;
   EndpointFields fields_;
-  std::set<Endpoint>
-      recently_failed_endpoints_;  ///< The first few at which events have failed since the last delivery to any.
-  bool has_failure_without_endpoint_{
-      false};  ///< Since then, an event has also failed at no endpoint that is remembered.
+  /// The first few endpoints at which events have failed since the last delivery to any endpoint.
+  std::set<Endpoint> recently_failed_endpoints_;
+  /// Since that delivery, an event has also failed that belongs to no remembered endpoint.
+  bool has_failure_without_endpoint_{false};
   Entries entries_;
-  std::uint64_t limit_raise_count_{0};
-  Breaker host_breaker_;               ///< The breaker is closed while the host answers, and else times the next turn.
-  Endpoint host_probe_endpoint_;       ///< This endpoint has the turn, or had it last.
-  bool is_host_probe_pending_{false};  ///< The probe of that turn has not failed yet.
+  std::uint64_t limit_raise_count_{0};  ///< It becomes EndpointLimits::recoveries.
+  Breaker host_breaker_;                ///< The breaker is closed while the host answers, and else times the next turn.
+  Endpoint host_probe_endpoint_;        ///< This endpoint has the turn, or had it last.
+  bool is_host_probe_pending_{false};   ///< The probe of that turn has not failed yet.
   bool probe_unpaused_endpoint_next_{false};  ///< The next turn is left to an endpoint that is not paused.
-  std::size_t unresponsive_endpoint_count_{
-      0};  ///< The number of endpoints that have not answered since the host last did.
-  std::optional<Timestamp>
-      no_response_since_;  ///< The time is the first pause since an event was delivered or refused.
+  /// The number of endpoints that have not answered since the host last did.
+  std::size_t unresponsive_endpoint_count_{0};
+  /// The time of the first pause since an event was delivered or refused.
+  std::optional<Timestamp> no_response_since_;
 };
 
 }  // namespace waybill

@@ -61,9 +61,13 @@ class Janitor {
 
  private:
   // The "turn" is the lease, kept in a metadata entry, by which one of several cleaners reserves the work.
+  // is_anothers() takes that entry's text. hold_turn() takes or renews the turn, and returns false if another cleaner
+  // has it.
   [[nodiscard]] bool is_anothers(const std::string& turn);
   [[nodiscard]] bool hold_turn();
+  /// Pauses between two steps and renews the turn. Returns false if the pass has to end.
   [[nodiscard]] bool go_on_after(Duration pause);
+  /// Returns the age from which events are removed under the store's present rules, or nullopt if none are.
   [[nodiscard]] std::optional<Duration> age_now(Removal removal);
   void remove(Removal removal, std::size_t& total);
   void count_days(std::size_t& total);

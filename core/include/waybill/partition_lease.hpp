@@ -1,6 +1,8 @@
 #pragma once
 // The leases by which several relays divide a store's 64 partitions among themselves (docs/operating/scale.md). This
 // header is internal and not meant for users.
+//
+// An event's partition follows from a hash of its aggregate id, and a Partitions value is a set with one bit for each.
 
 #include <atomic>
 #include <functional>
@@ -26,8 +28,8 @@ class PartitionLease {
     bool wanted{true};  ///< A relay that can't deliver leaves the route's partitions to the others.
     /// Partitions with deliveries under way. They may leave held(), but no other relay gets them until a later renewal.
     Partitions busy{0};
-    bool takes_unwanted_partitions{
-        false};  ///< Without `wanted`: it takes the free ones for as long as no other relay wants any.
+    /// Applies without `wanted`: the relay still takes the free partitions, for as long as no other relay wants any.
+    bool takes_unwanted_partitions{false};
   };
   /// What the last renewal has brought for one route.
   struct Share {
@@ -39,8 +41,8 @@ class PartitionLease {
   /// Who holds a lease at the moment.
   struct Holders {
     std::string note{};  ///< The text of the metadata entry that lists the leases.
-    bool owner{false};
-    bool others{false};
+    bool owner{false};   ///< This relay has a lease.
+    bool others{false};  ///< The entry lists another relay.
   };
 
   /// One relay's lease on partitions of one route.
@@ -71,7 +73,8 @@ class PartitionLease {
   [[nodiscard]] const Share& share(std::size_t route) const { return share_by_route_[route]; }
   [[nodiscard]] Partitions gained() const noexcept { return share_by_route_.front().gained; }
   [[nodiscard]] Partitions kept() const noexcept { return share_by_route_.front().kept; }
-  /// The result is valid for half of `length` from the start of the last renew() that succeeded.
+  /// Returns the partitions from which the relay may take events. The result is valid for half of `length` from the
+  /// start of the last renew() that succeeded.
   [[nodiscard]] Partitions held(std::size_t route = 0) const noexcept {
     return {held_partitions_by_route_[route].load()};
   }

@@ -1,4 +1,9 @@
 // Backs up and restores a SQLite store, with SQLite's online backup interface.
+//
+// A backup carries the metadata entry notes::kBackup with the time at which it was taken. The entry is removed when the
+// file is first opened for writing, which also covers a backup that was put in place by hand. The "mark" is the file
+// `PATH-mark` beside the store, which holds the highest event id that the store has had. A "draft" is the temporary
+// file that is written first, and gets its final name from publish().
 
 #include "sqlite/recovery/sqlite_backup.hpp"
 
@@ -62,7 +67,8 @@ void require_not_open_elsewhere(const std::string& path) {
         "'" + path + "' is in use: stop relays, `waybill serve` and every other program that has it open");
 }
 
-/// Gives the draft the owner and mode of the old file, or else of its mark file or its folder.
+/// Gives the draft the owner and mode of the old file, or else of its mark file or its folder. A folder's mode gives
+/// the group access only if the folder is setgid and not sticky. Only root changes the owner.
 void inherit_owner_and_mode(const std::string& path, const std::string& draft) {
   struct stat model {};
   if (::stat(path.c_str(), &model) != 0 && ::stat((path + "-mark").c_str(), &model) != 0) {
@@ -74,7 +80,8 @@ void inherit_owner_and_mode(const std::string& path, const std::string& draft) {
   ::chmod(draft.c_str(), model.st_mode & 0666U);
 }
 
-/// Renames the old file and its WAL, which would be replayed into the new one. The mark stays, with the highest id.
+/// Keeps the old file as `PATH.replaced-N`, and returns that name, or an empty one if there was no file. Its WAL moves
+/// too, or it would be replayed into the new file. The mark stays, so that the ids of the old store are not reused.
 std::string rename_replaced_store(const std::string& path) {
   std::string name;
   for (int number = 1; name.empty() || is_on_disk(name) || is_on_disk(name + "-wal"); ++number)
@@ -93,6 +100,8 @@ std::string rename_replaced_store(const std::string& path) {
 
 std::optional<std::string> backup_time(Statements& statements) { return notes::kBackup.find(statements); }
 
+// Turns a backup into the store. If the mark knows higher ids than the backup, the sequence is raised past them, so
+// that no new event gets the id of a lost one.
 void activate_restored_backup(Store& store) {
   if (!backup_time(store.rows())) return;
   const std::string words = store.write("restore", [&]() -> std::string {

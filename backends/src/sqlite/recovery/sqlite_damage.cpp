@@ -1,5 +1,9 @@
 // Checks a SQLite file for damage. It reads the pages itself, and runs none of the application's functions or
 // collations, which this process may not have. "Definitions" are the rows of sqlite_schema.
+//
+// The levels of Check build on each other. `definitions` reads the header and the definitions, `routine` adds Waybill's
+// own tables and the free pages, and `whole` adds the application's tables. `thorough` also compares Waybill's indexes
+// with their tables, and is the only one that reads the tables of a file above kMaxFileBytesToCheck.
 
 #include "sqlite/recovery/sqlite_damage.hpp"
 
@@ -13,7 +17,8 @@
 namespace waybill::sqlite {
 namespace {
 
-/// Keeps one snapshot of the file. Unlike a query, its pragma loads no definition.
+/// Holds a read transaction, so that the pages do not change while they are checked. It starts that with a pragma,
+/// because a query would first have to load the definitions, which may be damaged.
 class Snapshot {
  public:
   explicit Snapshot(sqlite3* db) : db_(db), owns_transaction_(sqlite3_get_autocommit(db) != 0) {
@@ -34,6 +39,7 @@ class Snapshot {
   int result_code_{SQLITE_OK};
 };
 
+/// Describes a file on which SQLite could not even start a read, and failed with `code`. Throws if that is no damage:
 /// SQLite also refuses an intact header that names a later version of the file format.
 Damage damage_of_refused_file(sqlite3* db, int code) {
   if (code == SQLITE_CORRUPT) return {"the end of the file is missing"};
@@ -102,6 +108,9 @@ TableNames own_or_standard_tables(sqlite3* db) try {
   return standard_tables();
 }
 
+// Returns the ids of the events whose last overflow page has been zeroed. That page has no link that could be wrong, so
+// the check of the pages can't see it. The query looks for an update_time of 0 together with a payload or headers that
+// have a NUL and are not JSON.
 std::vector<std::int64_t> zeroed_events(Statements& statements, std::string_view table) {
   if (std::count(backends::kEventTableNames.begin(), backends::kEventTableNames.end(), table) == 0) return {};
   const std::string_view headers = table.starts_with(backends::kOutboxName) ? "event_headers" : "NULL";

@@ -79,6 +79,7 @@ Finding claim_plan_finding(Statements& statements) {
                                         ExpectedQueryPlan{texts::claim_new, "idx_outbox_new"}}) {
     const auto plan = statements.prepare("EXPLAIN QUERY PLAN " + std::string(part.text), {{"what", "id"}});
     std::string seen;
+    // Column 3 of a query plan describes one of its steps in words.
     for (const Query row(*plan); row->next();) seen += std::string(row->text(3)) + "; ";
     const std::string index = statements.texts().render(part.index);
     if (seen.find("SEARCH") == std::string::npos || seen.find(index) == std::string::npos ||
@@ -141,7 +142,8 @@ Finding size_finding(Statements& statements, std::uint64_t wal) {
           "some program keeps a read transaction open, or no relay runs; close it, then the WAL shrinks"};
 }
 
-/// Whoever looks may stand in another folder than the one who set the file aside.
+/// Returns whether a file with the name of `other` lies beside `path`. The folder in `other` is ignored, because the
+/// process that recorded it may have reached the store by another path.
 bool exists_in_same_folder(const std::filesystem::path& path, const std::filesystem::path& other) {
   return std::filesystem::exists(path.parent_path() / other.filename());
 }

@@ -15,14 +15,15 @@ namespace {
 
 constexpr const char* kCopiesSuffix = "-copies";
 
-/// A copy is named by what follows the store's path, such as `.corrupt-2`.
+/// Returns a copy's line in the list, `SUFFIX SIZE MTIME`, or an empty text if the file is gone. The suffix is what
+/// follows the store's path in the copy's name, such as `.corrupt-2`.
 std::string list_entry_for_copy(const std::string& store, const std::string& suffix) {
   struct stat info {};
   if (::stat((store + suffix).c_str(), &info) != 0) return {};
   return suffix + " " + std::to_string(info.st_size) + " " + std::to_string(info.st_mtime);
 }
 
-/// Returns the oldest first.
+/// Returns the suffixes of the listed copies that are still unchanged, the oldest first.
 std::vector<std::string> listed_copies(const std::string& store) {
   std::vector<std::string> suffixes;
   for (const std::string& line : backends::split_at(read_small_file(store + kCopiesSuffix), "\n"))
@@ -34,6 +35,7 @@ std::vector<std::string> listed_copies(const std::string& store) {
 
 std::int64_t bytes_of_copy(const std::string& copy) { return length_of(copy) + length_of(copy + "-wal"); }
 
+/// Deletes the first `count` copies, and rewrites the list with the others.
 void delete_oldest_copies(const std::string& store, const std::vector<std::string>& suffixes, std::size_t count) {
   std::string list;
   for (std::size_t at = 0; at < suffixes.size(); ++at) {
@@ -54,6 +56,7 @@ void record_damaged_file_copy(const std::string& store, const std::string& copy)
   delete_oldest_copies(store, suffixes, suffixes.size() - std::min(suffixes.size(), kMaxDamagedFileCopies));
 }
 
+// Deletes as few of the oldest copies as free `bytes`, and none if even all of them would not be enough.
 void delete_copies_to_free_bytes(const std::string& store, std::int64_t bytes) {
   const std::vector<std::string> suffixes = listed_copies(store);
   std::size_t count = 0;

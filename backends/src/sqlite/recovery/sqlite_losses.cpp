@@ -24,6 +24,10 @@ std::string describe_missing_ids(std::int64_t first, std::int64_t last) {
 }
 
 /// Describes the events that are or may be lost. Returns an empty text if there is no sign of a loss.
+///
+/// Events are lost if the mark is above the file's highest id. That proves nothing for a backup, or for a table that
+/// has lost its AUTOINCREMENT. Events may be lost if the file was not closed (it still had a WAL), and the recorded
+/// boot id is that of an earlier boot.
 std::string describe_possible_losses(Store& store) {
   const std::int64_t last = store.guarded("look for losses", [&] { return last_event_id(store.rows()); });
   const std::int64_t known = store.session().mark.value();
@@ -36,6 +40,7 @@ std::string describe_possible_losses(Store& store) {
          "missing";
 }
 
+/// Records the current boot id if this store leaves commits unsynced, and otherwise removes that of an earlier boot.
 void record_boot_id(Store& store) {
   const std::optional<std::string> noted = notes::kBoot.find(store);
   if (noted == store.options().boot_id) return;
@@ -62,6 +67,8 @@ std::int64_t last_event_id(Statements& statements) {
   return first_integer(statements.get(texts::last_event_id).add(backends::kOutboxName)).value_or(0);
 }
 
+// notes::kGone is the last replay position whose event has been removed. Moving it past all existing positions makes a
+// replay tell each subscriber that it may have missed events.
 void record_gap_for_replay(Statements& statements, Timestamp now) {
   if (const std::optional<Timestamp> last = backends::last_position_time(statements))
     notes::kGone.write(statements, Position{std::max(now, *last + Duration{1}), 0});

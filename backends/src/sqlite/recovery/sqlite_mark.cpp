@@ -1,6 +1,7 @@
-// Reads and writes the sidecar files of a SQLite store, which sqlite_mark.hpp lists. `PATH-mark` begins with a
-// checksummed record of the highest event id. After it comes the state with which processes pace their use of the
-// write lock (sqlite_pace.hpp).
+// Reads and writes the small "sidecar" files beside a SQLite store, which keep facts that must survive damage to the
+// store itself. `PATH-mark` begins with a checksummed record of the highest event id that the store has had (the
+// high-water mark), by which lost events are detected. After it comes the state with which processes pace their use of
+// the write lock (sqlite_pace.hpp). `PATH-suspect` is empty, and asks a relay to check the store for damage.
 
 #include "sqlite/recovery/sqlite_mark.hpp"
 
@@ -56,7 +57,7 @@ int open_sidecar_file(const std::string& store_path, const char* suffix) {
 
 void report_suspected_damage(const std::string& store_path) noexcept {
   const backends::FileDescriptor file(open_sidecar_file(store_path, kSuspectFileSuffix));
-  // A relay watches the WAL, and a new time of change alone counts as a write.
+  // Wakes the relay: it watches the WAL, and takes a new modification time for a write.
   const std::array<timespec, 2> times{{{0, UTIME_OMIT}, {0, UTIME_NOW}}};
   ::utimensat(AT_FDCWD, (store_path + "-wal").c_str(), times.data(), 0);
 }

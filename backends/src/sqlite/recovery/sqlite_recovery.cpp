@@ -1,6 +1,10 @@
 // Implements the option `recover` for a SQLite store. Under a lock on the store's folder, it checks the file for
 // damage. It then either salvages the file (rebuilds it from what can be read), or quarantines it (renames it to
 // `PATH.corrupt-N` and starts a fresh store). See docs/operating/sqlite-recovery.md.
+//
+// A salvage keeps a copy of the damaged file as `PATH.corrupt-N` too, and builds the new content in
+// `PATH.corrupt-N-draft`. A draft that is left over therefore shows that a salvage was interrupted. The "mark" is the
+// file `PATH-mark`, which holds the highest event id that the store has had.
 
 #include "sqlite/recovery/sqlite_recovery.hpp"
 
@@ -41,6 +45,9 @@ struct DamageCheckResult {
   TableNames own{};      ///< Only set with damage.
 };
 
+/// Checks as much of the file as the suspicion calls for: all of it after damage was seen, Waybill's own tables after
+/// an unclean stop, and otherwise only the header and the definitions. A WAL is no sign of an unclean stop while
+/// another program has the file open.
 DamageCheckResult check_for_damage(const SqliteOptions& options, DamageSuspicion suspicion) {
   const std::string path = real_path_of(options.path);
   BusyHandler busy(options.busy_timeout);
@@ -101,7 +108,9 @@ void record_remaining_damage(const SqliteOptions& options, const std::string& pa
   if (options.log) options.log(LogLevel::error, words);
 }
 
-/// Returns true if the file has no tables, and never had events.
+/// Salvages the file if it is damaged, or is empty although the mark shows that it had events. `last` is the highest N
+/// of `PATH.corrupt-N` so far, which an interrupted salvage uses again. Returns true if the file has no tables and
+/// never had events, so that the caller has to create the store.
 bool salvage_if_damaged(const SqliteOptions& options, const std::string& path, int last, DamageSuspicion suspicion) {
   const bool was_interrupted = is_on_disk(salvage::draft_path_for(corrupt_file_name(path, last)));
   const std::string kept = corrupt_file_name(path, was_interrupted ? last : last + 1);
@@ -149,6 +158,8 @@ Recovery recover_if_damaged(const SqliteOptions& options, DamageSuspicion suspic
     if (fs::exists(path) && salvage_if_damaged(options, path, last, suspicion)) start_fresh();
     return recovery;
   }
+  // The rest is the quarantine. A file that is missing although a `PATH.corrupt-N` exists was moved away by a recovery
+  // that did not get to start the fresh store.
   recovery.last_id = read_high_water_mark(path);
   if (!fs::exists(path)) {
     if (last == 0) return {};  // There never was a store.

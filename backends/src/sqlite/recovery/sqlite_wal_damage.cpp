@@ -1,5 +1,10 @@
 // Detects damage within SQLite's write-ahead log (WAL), and keeps a copy of such a WAL. SQLite treats the first bad
 // frame as the end, and would silently drop all later commits.
+//
+// The WAL's header has a magic number at the offset 0, whose lowest bit gives the byte order of the checksums, the salt
+// at 16 and its own checksum at 24. Each frame has a header, followed by one page. That header has the page number at
+// 0, the size of the database at 4 (0 unless the frame commits), the salt at 8 and the checksum at 16. The salt changes
+// each time that the WAL starts over. page_number_at() is used here to read any big-endian 32-bit word.
 
 #include "sqlite/recovery/sqlite_wal_damage.hpp"
 
@@ -18,7 +23,8 @@
 namespace waybill::sqlite {
 namespace {
 
-/// The checksum of sqlite.org/fileformat.html#walformat. Each frame's begins with the one that the frame before has.
+/// The running checksum of sqlite.org/fileformat.html#walformat. That of each frame continues from the previous
+/// frame's.
 struct WalChecksum {
   std::uint32_t first{0};
   std::uint32_t second{0};

@@ -1,5 +1,10 @@
 // Parses the b-tree pages and records of a SQLite file that may be damaged, so any byte may be wrong. The format is
 // described at sqlite.org/fileformat.html. An "orphan" is a page with records that no tree reaches.
+//
+// A page's header has its type (1 byte), the offset of its first free block (2), the number of cells (2), the start of
+// the content area (2), the number of fragmented bytes (1), and on an interior page the rightmost child (4). The
+// offsets of the cells follow (2 each). A record has the size of its header, a "serial type" for each field, and then
+// the values. Both the size and the types are varints.
 
 #include "sqlite/salvage/sqlite_btree.hpp"
 
@@ -46,7 +51,8 @@ class ByteReader {
   bool is_intact_{true};
 };
 
-/// Returns how much of a record lies on the tree's page, and not in overflow pages.
+/// Returns how much of a record of `size` bytes lies on the tree's page, and not in overflow pages. `usable` is the
+/// page size without the reserved bytes. The formulas are those of the file format.
 std::uint64_t local_size(std::uint64_t size, std::uint64_t usable, bool has_rowids) {
   const std::uint64_t most = has_rowids ? usable - 35 : (usable - 12) * 64 / 255 - 23;
   if (size <= most) return size;
@@ -69,6 +75,8 @@ BtreeCell parse_cell(const BtreePage& page, std::string_view bytes, std::size_t 
   return cell;
 }
 
+/// The serial types are 0 for NULL, 1 to 6 for integers of growing size, 7 for a float, 8 and 9 for the constants 0 and
+/// 1, and from 12 on blobs (even) and texts (odd) together with their length. 10 and 11 are reserved.
 std::uint64_t field_size(std::uint64_t serial_type) {
   constexpr std::array<std::uint8_t, 12> kSizes{0, 1, 2, 3, 4, 6, 8, 8};
   return serial_type >= 12 ? (serial_type - 12) / 2 : kSizes[static_cast<std::size_t>(serial_type)];
@@ -100,7 +108,8 @@ bool parse_fields(std::string_view bytes, std::vector<Field>& fields) {
   return !fields.empty() && head.is_intact() && body.is_intact() && head.bytes_left() == 0 && body.bytes_left() == 0;
 }
 
-/// It reads no overflow page, so a record with very many fields passes unseen.
+/// Returns whether the sizes of the record's header and fields add up to the size that the cell states. It reads no
+/// overflow page, so a record whose header does not fit on this page passes with a check of the header's size alone.
 bool has_consistent_record_size(const BtreeCell& cell) {
   ByteReader local_payload(cell.local_payload);
   std::uint64_t size = local_payload.varint();
@@ -131,6 +140,7 @@ std::optional<BtreePage> parse_tree_page(std::string_view bytes, bool is_first_p
   const std::string_view from_head = bytes.substr(is_first_page ? kFileHeaderSize : 0);
   ByteReader head(from_head);
   const std::uint64_t type = head.read_big_endian(1);
+  // 2 and 5 are the interior pages of an index and of a table with rowids, and 10 and 13 are their leaves.
   if (type != 2 && type != 5 && type != 10 && type != 13) return std::nullopt;
   BtreePage page{.is_leaf = type > 5, .has_rowids = type % 2 == 1, .cells = {}};
   head.take(2);
@@ -146,6 +156,9 @@ std::optional<BtreePage> parse_tree_page(std::string_view bytes, bool is_first_p
   return page;
 }
 
+// The cells and the chain of free blocks must cover the content area without overlapping, and the gaps between them
+// must add up to the header's count of fragmented bytes. A free block begins with the next one's offset and its own
+// size.
 bool is_consistent(const BtreePage& page, std::string_view bytes, bool is_first_page) {
   constexpr std::size_t kSmallestBlock = 4;
   const std::string_view head = bytes.substr(is_first_page ? kFileHeaderSize : 0);
@@ -198,7 +211,8 @@ bool BtreeReader::read_record(const BtreeCell& cell, std::string& bytes, Record&
   return next == 0 && parse_fields(bytes, record.fields);
 }
 
-// A cell that begins in a bad sector shows it. One that only ends there would pass for a row, with other values.
+// Returns the page's 512-byte sectors in which an unparsable cell begins, since a disk garbles whole sectors. A cell
+// that only ends in such a sector would still parse, but with wrong values, so read_records() leaves it out too.
 std::set<std::size_t> BtreeReader::bad_sectors(const BtreePage& page) const {
   std::set<std::size_t> sectors;
   if (file_.page_size() == kSectorBytes) return sectors;
@@ -243,6 +257,9 @@ bool BtreeReader::skip_tree(PageNumber root) {
   return walk(root, [](PageNumber, const BtreePage&) { return true; }, {}).pages.empty();
 }
 
+// Visits the subtree of a page. `range` has the rowids that its parents allow there, and is recorded as unreadable if
+// the page or one of its records is lost. The key of an interior cell is the upper bound of its child's rowids. A key
+// that is out of order is ignored, which only makes the ranges wider.
 void BtreeReader::descend(Walk& walk, PageNumber number, RowidRange range, int depth) {
   const std::string bytes = file_.read(number);
   const std::optional<BtreePage> page = parse_tree_page(bytes, number == 1);

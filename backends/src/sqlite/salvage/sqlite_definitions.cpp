@@ -48,6 +48,7 @@ bool can_parse(const std::string& sql) {
   return empty.try_run(sql) || std::string_view(sqlite3_errmsg(empty.handle())).starts_with("no such ");
 }
 
+/// Returns the record as a row of sqlite_schema (type, name, tbl_name, rootpage, sql), or nothing if it can't be one.
 std::optional<SchemaEntry> definition_in(const Record& record, int encoding) {
   const std::vector<Field>& fields = record.fields;
   if (!record.rowid || fields.size() != 5 || fields[1].type != SQLITE_TEXT) return std::nullopt;
@@ -77,6 +78,7 @@ std::vector<SchemaEntry> SchemaEntries::table_and_indexes_of(const std::string& 
   return trees;
 }
 
+// A text in UTF-16 is converted by passing it through a SELECT.
 std::string text_of(const Field& field, int encoding) {
   if (field.type != SQLITE_TEXT || encoding == SQLITE_UTF8) return std::string(field.bytes);
   const ScratchDatabase scratch;
@@ -90,6 +92,8 @@ std::string text_of(const Field& field, int encoding) {
   return text == nullptr ? std::string{} : std::string(text, static_cast<std::size_t>(sqlite3_column_bytes(echo, 0)));
 }
 
+// Walks the tree of sqlite_schema, whose root is page 1. If pages of it are lost, it also takes each page that no tree
+// reaches, provided that all of its records look like definitions and have rowids that are missing.
 SchemaEntries read_definitions(const RawFile& file, BtreeReader& reader, bool are_pages_whole) {
   const int encoding = file.header().encoding;
   SchemaEntries definitions;
@@ -121,6 +125,10 @@ SchemaEntries read_definitions(const RawFile& file, BtreeReader& reader, bool ar
   return definitions;
 }
 
+// Returns whether the disk has overwritten a part of the SQL. A sector of zeros or of 0xff always counts. An
+// application may write Latin-1 or a control character into a comment or a default, so on intact pages it takes many
+// control characters, invalid UTF-8 and a syntax error together. On damaged pages one odd byte is enough, if the text
+// does not parse or defines one of Waybill's tables.
 bool is_garbled(const SchemaEntry& definition, bool are_pages_whole) {
   constexpr std::size_t kHalfASector = 256;
   constexpr std::ptrdiff_t kControlsOfNoise = 16;  // A sector of noise has 54 on average.
@@ -134,6 +142,10 @@ bool is_garbled(const SchemaEntry& definition, bool are_pages_whole) {
   return (controls != 0 || !utf8_length(sql)) && (standard_tables().contains(definition.name) || !can_parse(sql));
 }
 
+// Returns whether rows can be inserted into the table (the first of `trees`, followed by its indexes) without calling a
+// function or a collation, which the application may have defined or replaced. The authorizer refuses an index that
+// calls a function, and the query `computes_values` finds generated columns, expressions and collations in keys.
+//
 // A CHECK and a DEFAULT may call functions: a salvage turns the first off, and gives each column its stored value.
 bool needs_no_functions(std::span<const SchemaEntry> trees) {
   if (trees.empty() || trees.front().type != "table") return false;
@@ -148,7 +160,9 @@ bool needs_no_functions(std::span<const SchemaEntry> trees) {
   return first_integer(statements.get(sql::sqlite::computes_values).add(trees.front().name, has_collation)) == 0;
 }
 
-// Unlike CREATE TABLE, loading a definition needs none of its functions and collations.
+// Returns how many automatic indexes the table's UNIQUE and PRIMARY KEY constraints need. CREATE TABLE would need the
+// table's functions and collations. So the definition is written over that of a dummy table in sqlite_schema, and
+// SQLite is made to reload the schema, which needs none of them.
 std::int64_t constraint_indexes(const SchemaEntry& table) {
   ScratchDatabase scratch;
   Statements statements(driver_of(scratch.handle()));

@@ -1,5 +1,8 @@
 // After a damaged SQLite file has been rebuilt (a "salvage"), deals with what depended on the application's lost rows:
 // its full-text indexes and foreign keys.
+//
+// The functions work on the "draft", the new file that will replace the damaged one. The texts that they return are
+// parts of the salvage's report. FTS5 keeps each full-text index in ordinary "shadow" tables, such as `NAME_data`.
 
 #include "sqlite/salvage/sqlite_dependents.hpp"
 
@@ -24,7 +27,9 @@ bool try_script(sqlite3* db, const std::string& sql) {
   return code == SQLITE_OK;
 }
 
-/// FTS5 can't even open a table that lacks a part of its index, so it is made anew around its content and settings.
+/// Returns a script that drops and recreates an FTS5 table, and keeps the rows of `_content` and `_config`. FTS5 can't
+/// even open a table that lacks a part of its index, so DROP TABLE would fail. The definition is therefore deleted from
+/// sqlite_schema directly, and the shadow tables are dropped one by one.
 std::string recreate_fts5_table_sql(Statements& draft, const std::string& table, const std::string& definition) {
   std::string before = "PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE type = 'table' AND name = " +
                        backends::enclosed(table, '\'') + "; PRAGMA writable_schema = RESET; ";
@@ -63,8 +68,9 @@ std::string rename_orphaned_shadow_tables(sqlite3* draft, Statements& statements
   return words;
 }
 
-/// An application can replace any tokenizer that has a name, but not the one that FTS5 takes when none is named.
-/// Content in another table may be a view with its functions, and may be indexed in part on purpose.
+/// Returns whether the index can be rebuilt here just as the application would do it. That rules out a named tokenizer,
+/// which the application may have replaced. It also rules out content in another table, which may be a view that calls
+/// the application's functions, or may be indexed only in part on purpose.
 bool is_self_contained_fts5(const std::string& definition) {
   const auto has = [&](const char* pattern) { return sqlite3_strlike(pattern, definition.c_str(), 0) == 0; };
   return (has("%USING fts5(%") || has("%USING fts5 (%")) && !has("%tokenize%=%") && !has("%content%=%");

@@ -16,6 +16,8 @@ namespace {
 
 namespace texts = sql::sqlite;
 
+/// Reads the result of `salvage_columns` or `salvage_key_columns`. For each column that has the name, the declared
+/// type, and whether it is NOT NULL, has a default, is generated, and is the rowid.
 std::vector<TableOrIndex::Column> columns_of(Statement& list) {
   return rows_of(list, [](const Statement& row) {
     const std::string type(row.text(1));
@@ -27,7 +29,8 @@ std::vector<TableOrIndex::Column> columns_of(Statement& list) {
   });
 }
 
-/// Returns nothing if columns have taken all three names of a rowid, which then nobody can ask for.
+/// Returns a name by which SQL can refer to the rowid: the INTEGER PRIMARY KEY, or a built-in name that no column
+/// hides. The result is empty if columns hide all three.
 std::string name_of_rowid(const std::vector<TableOrIndex::Column>& columns) {
   for (const TableOrIndex::Column& column : columns)
     if (column.is_rowid) return quoted_name(column.name);
@@ -46,6 +49,9 @@ bool is_insertable_column(const TableOrIndex::Column& column) { return !column.i
 
 std::string quoted_name(std::string_view name) { return backends::enclosed(name, '`'); }
 
+// A record can't be a row if it has too many fields, a value in the place of the rowid's column (SQLite stores NULL
+// there), or no value for a NOT NULL column. It may have fewer fields than the table has columns, because ADD COLUMN
+// leaves old rows as they are. That, or a value of another type than was declared, makes the match a loose one.
 TableOrIndex::RecordMatch TableOrIndex::fit(const Record& record) const {
   if (record.rowid.has_value() != has_rowids || record.fields.size() > columns.size()) return RecordMatch::no;
   bool is_exact = record.fields.size() == columns.size();
@@ -69,6 +75,7 @@ DraftDatabase::DraftDatabase(sqlite3* db, int encoding)
       insert_(nullptr, &sqlite3_finalize),
       select_(nullptr, &sqlite3_finalize) {}
 
+// Returns false if SQLite has refused the statement or its values, and throws for any other error, such as a full disk.
 bool DraftDatabase::check_result_code(int code) {
   if (code == SQLITE_OK || code == SQLITE_DONE || code == SQLITE_ROW) return true;
   if (code != SQLITE_ERROR && code != SQLITE_CONSTRAINT && code != SQLITE_MISMATCH && code != SQLITE_TOOBIG)
@@ -102,6 +109,8 @@ void DraftDatabase::bind(sqlite3_stmt* statement, int place, const Field& field)
     sqlite3_bind_null(statement, place);
 }
 
+// `salvage_trees` returns the name of each b-tree, its table, and whether it is an index without a WHERE. Only an index
+// or a table WITHOUT ROWID has key columns, so a tree without any is a table with rowids.
 std::vector<TableOrIndex> DraftDatabase::trees(const std::function<bool(const std::string& table)>& is_wanted) {
   std::vector<TableOrIndex> trees = rows_of(statements_.get(texts::salvage_trees), [](const Statement& row) {
     return TableOrIndex{
@@ -154,6 +163,7 @@ bool DraftDatabase::has_row(const TableOrIndex& table, std::int64_t rowid) {
   return check_result_code(sqlite3_reset(select_.get())) && is_there;
 }
 
+// An index entry has the indexed values first, and the rowid last.
 bool DraftDatabase::has_row_for_index_entry(const TableOrIndex& table, const TableOrIndex& index, const Record& entry) {
   const StatementHandle select = prepare("SELECT 1 FROM " + quoted_name(table.name) + " WHERE " + table.rowid +
                                          " = ? AND " + quoted_name(index.columns.front().name) + " IS ?");
@@ -163,6 +173,8 @@ bool DraftDatabase::has_row_for_index_entry(const TableOrIndex& table, const Tab
   return sqlite3_step(select.get()) == SQLITE_ROW;
 }
 
+// Keeps a record that belongs to no known table in `waybill_lost_and_found_N`, where N is its number of fields. The
+// columns are its page in the damaged file, its rowid, and c1 to cN.
 std::string DraftDatabase::put_aside(const Record& record) {
   const std::string name = "waybill_lost_and_found_" + std::to_string(record.fields.size());
   TableOrIndex table{.name = name, .table = name, .columns = {{"page"}, {"id"}}};

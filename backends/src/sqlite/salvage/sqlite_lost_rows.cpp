@@ -1,5 +1,10 @@
 // Records which rows could not be saved from a damaged SQLite file, in the table waybill_salvage_loss, and summarises
 // those losses in words.
+//
+// Where a table has an intact index, its lost rows are known exactly. Otherwise only its "holes" are known: the ranges
+// of rowids whose pages can't be read. Those give an estimate, since some of their ids may have been deleted or never
+// used. Each row of waybill_salvage_loss has the time of its salvage, the table, and a range first_id to last_id, in
+// which NULL stands for an unknown end.
 
 #include "sqlite/salvage/sqlite_lost_rows.hpp"
 
@@ -24,6 +29,7 @@ struct LostIds {
   double count{0};  ///< Ids may lie so far apart that no integer holds the sum.
 };
 
+/// Reads rows of first_id and last_id in ascending order, and joins adjacent ranges.
 LostIds read_lost_ids(Statement& ranges) {
   LostIds ids;
   for (const Query row(ranges); row->next();) {
@@ -91,6 +97,7 @@ void LostRows::add_range(const std::string& table, std::optional<std::int64_t> f
   statement(texts::add_salvage_loss, table).add(first, last, nullptr).run();
 }
 
+// An index that was not whole may have missed lost rows, so what add_row() has recorded from it is deleted again.
 void LostRows::finish_index_comparison(const std::string& table, bool is_whole) {
   if (is_whole)
     tables_with_exact_losses_.insert(table);
@@ -98,6 +105,9 @@ void LostRows::finish_index_comparison(const std::string& table, bool is_whole) 
     statement(texts::forget_salvage_loss, table).run();
 }
 
+// Records the ids in each hole that the rebuilt table lacks; some rows of a hole may have been found after all. A hole
+// that is open at its start is taken to begin at 1. One that is open at its end is taken to end at `last_id`, the
+// table's highest id, if that is known.
 void LostRows::add_unreadable_ranges(const TableOrIndex& table, std::optional<std::int64_t> last_id) {
   tables_with_estimated_losses_.insert(table.name);
   if (table.rowid.empty()) return add_range(table.name, std::nullopt, std::nullopt);

@@ -1,5 +1,10 @@
 // Finds the broken pages of a SQLite file by the rules of the file format alone. SQLite's own checks also run the
 // application's functions and collations, and report those that are missing here as damage.
+//
+// Each page must be reached exactly once: from a b-tree, from a chain of overflow pages, or from the list of free
+// pages. A file with auto-vacuum also has a "pointer map", which records the kind and the parent of each page, and must
+// agree. "Definitions" are the rows of sqlite_schema, whose tree has its root on page 1. See
+// sqlite.org/fileformat.html.
 
 #include "sqlite/salvage/sqlite_page_check.hpp"
 
@@ -23,6 +28,8 @@ class PageChecker {
     return descend(walk, root, {PointerMapEntry::root, 0}, 0);
   }
 
+  /// The file's header has the first "trunk" page at the offset 32, and the number of free pages at 36. A trunk has the
+  /// next trunk at 0, the number of its leaves at 4, and their page numbers from 8 on.
   FirstBrokenPage check_free_list() {
     const std::string first = file_.read(1);
     std::int64_t missing = page_number_at(first, 36);
@@ -38,14 +45,15 @@ class PageChecker {
     return missing == 0 ? FirstBrokenPage{} : page_number_at(first, 32);
   }
 
-  /// Call it last, and only if all trees were whole.
+  /// Returns a page that nothing points to. Call it last, and only if all trees were whole.
   [[nodiscard]] FirstBrokenPage unused_page() const {
     for (PageNumber number = 1; number < is_page_visited_.size(); ++number)
       if (!is_page_visited_[number] && !file_.is_reserved(number)) return number;
     return {};
   }
 
-  /// Of two trees that point to one page, either may be wrong. This makes both fail.
+  /// Of two trees that point to one page, either may be wrong, but a single pass blames only the second. Marking such
+  /// pages as visited before another pass makes both fail.
   void mark_pages_as_contested(const std::set<PageNumber>& pages) {
     for (const PageNumber number : pages) is_page_visited_[number] = true;
   }
@@ -55,19 +63,24 @@ class PageChecker {
   std::int64_t visited_page_count{0};
 
  private:
+  /// What the walk of one tree has seen so far. All its pages must be of one kind, all its leaves must be at one depth,
+  /// and its rowids must ascend.
   struct Walk {
     std::optional<bool> has_rowids;
     std::optional<int> leaf_depth;
     std::optional<std::int64_t> last_rowid;
   };
 
-  /// Free pages at the end may not have been written yet, but a header can't be trusted with any number.
+  /// Returns the highest valid page number. The header may count more pages than the file has, since free pages at the
+  /// end need not have been written yet. An absurdly high count is not believed.
   static PageNumber last_page(const RawFile& file) {
     constexpr PageNumber kMostUnwritten = 1U << 26U;
     const PageNumber pages = file.header().pages;
     return pages != 0 && (pages <= file.pages() || pages - file.pages() < kMostUnwritten) ? pages : file.pages();
   }
 
+  /// Returns false if the number is not that of a usable page, or the page was reached before. `entry` is what the
+  /// pointer map should say about the page. A mismatch is the map's fault, and only sets `broken_map_page`.
   bool visit_page_once(PageNumber number, PointerMapEntry entry) {
     if (number == 0 || number >= is_page_visited_.size() || file_.is_reserved(number)) return false;
     if (is_page_visited_[number]) {

@@ -19,6 +19,9 @@ bool lacks_an_index(const std::vector<SchemaEntry>& trees) {
 
 }  // namespace
 
+// Returns whether the table's rows can be inserted into a new file without the application's functions or collations.
+// `trees` is the table followed by its indexes, and `own` has the names of Waybill's tables. The index idx_outbox_drop
+// is on an expression, but Waybill has made it, so it does not count.
 bool can_rebuild(std::vector<SchemaEntry> trees, const TableNames& own) {
   const std::string table = trees.front().table;
   // SQLite's own tables have no indexes, and a delivery table has only Waybill's.
@@ -28,6 +31,9 @@ bool can_rebuild(std::vector<SchemaEntry> trees, const TableNames& own) {
   return needs_no_functions(trees);
 }
 
+// A table is rebuilt if it is broken, lacks the index of a constraint or has to be read anyway, provided that
+// can_rebuild() allows it. Such a table appears in neither list of the plan. The pages of all others are copied, and a
+// broken one among them is listed as unrepairable.
 SalvagePlan plan_salvage(const PageCheckResult& found, const TableNames& own) {
   SalvagePlan plan{.definitions = found.definitions,
                    .own = own,

@@ -19,6 +19,7 @@ constexpr std::uint32_t kMinPageBytes = 512;
 constexpr std::uint32_t kMaxPageBytes = 65536;
 constexpr std::uint32_t kMinUsablePageBytes = 480;
 constexpr std::int64_t kPageSizeProbeBytes = 4 << 20;  // So much of a file tells its page size.
+// SQLite takes its file locks at this offset, and never uses the page that contains it.
 constexpr std::uint32_t kLockByteOffset = 1U << 30;
 
 std::string bytes_at(sqlite3_file* file, std::int64_t offset, std::size_t size) {
@@ -31,14 +32,16 @@ bool is_page_size(std::uint32_t size) {
   return std::has_single_bit(size) && size >= kMinPageBytes && size <= kMaxPageBytes;
 }
 
-/// Returns 0 unless `page` begins with a header.
+/// Returns the page size from the file's header, or 0 unless `page` begins with one. The size is at the offset 16,
+/// where 1 stands for 65,536. The three bytes at 21 are the same in every database.
 std::uint32_t page_size_in(std::string_view page) {
   if (page.size() < kFileHeaderSize || !page.starts_with(kMagic) || page.substr(21, 3) != "\x40\x20\x20") return 0;
   const auto size = static_cast<std::uint32_t>(big_endian(page, 16, 2));
   return size == 1 ? kMaxPageBytes : is_page_size(size) ? size : 0;
 }
 
-// With too small a size no page has room for its cells, and with too large a size most pages are passed over.
+// Guesses the page size of a file without a header: it is the one with which most pages parse as b-tree pages, or 0 if
+// none does. With too small a size no page has room for its cells, and with too large a size most pages are skipped.
 std::uint32_t likeliest_page_size(sqlite3_file* file) {
   const std::int64_t end = std::min(size_of(file), kPageSizeProbeBytes);
   std::uint32_t best = 0;
@@ -56,6 +59,13 @@ std::uint32_t likeliest_page_size(sqlite3_file* file) {
   return best;
 }
 
+/// Parses the header on the first page. If that is lost, only auto-vacuum is guessed, from the second page. The
+/// offsets:
+///   20  reserved bytes of each page      56  text encoding
+///   24  change counter                   60  user_version
+///   28  number of pages                  64  not 0 if auto-vacuum is incremental
+///   44  schema format                    68  application_id
+///   52  not 0 with auto-vacuum           92  the change counter for which the number of pages is valid
 FileHeader header_of(std::string_view first, std::string_view second) {
   FileHeader header;
   const auto word = [&](std::size_t at) { return page_number_at(first, at); };
@@ -84,6 +94,7 @@ std::uint32_t page_size_of(sqlite3_file* file, const std::string& wal_path) {
   return likeliest_page_size(file);
 }
 
+// Byte 19 is the format version that a reader must know: 1 with a rollback journal, and 2 with a WAL.
 bool has_later_format(sqlite3_file* file) {
   const std::string header = bytes_at(file, 0, kFileHeaderSize);
   return page_size_in(header) != 0 && big_endian(header, 19, 1) > 2;
@@ -94,8 +105,9 @@ bool resembles_a_database(sqlite3_file* file) {
   return first.find_first_not_of('\0') == std::string::npos || likeliest_page_size(file) != 0;
 }
 
-// A frame's own head may be damaged, so the index says which page it has. An older version must never stand in for it.
-// Like SQLite, it passes over the frames that a checkpoint has moved: a writer may be overwriting those.
+// Lists the WAL's committed frames by their pages. The page numbers come from the WAL's index in shared memory, because
+// a frame's own header may be damaged, and an older version of the page must never be read in its place. Like SQLite,
+// it skips the frames that a checkpoint has copied to the file, since a writer may be overwriting those.
 RawFile::RawFile(sqlite3_file* file, std::uint32_t page_size, sqlite3_file* wal)
     : file_(file), wal_(wal), page_size_(page_size) {
   const WalIndex index = wal != nullptr ? consistent_wal_index_of(file) : WalIndex{};
@@ -131,6 +143,9 @@ std::string RawFile::read(PageNumber number) const {
   return page;
 }
 
+// Follows the list of free pages, whose first "trunk" page is at the header's offset 32, and whose length is at 36. If
+// that accounts for all free pages (`missing` is 0), all others are in use. Otherwise the pointer map decides. A file
+// without one has each page tried as a trunk, to find at least some of the free pages.
 std::vector<PageUse> RawFile::page_uses() const {
   std::vector<PageUse> uses(std::size_t{page_count_} + 1, PageUse::in_use);
   const std::string first = header_.is_intact ? read(1) : std::string{};
@@ -155,6 +170,7 @@ std::vector<PageUse> RawFile::page_uses() const {
   return uses;
 }
 
+// A trunk has the next trunk at the offset 0, the number of its leaves at 4, and their page numbers from 8 on.
 std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageUse>& uses) const {
   const PageNumber last = std::max(page_count_, header_.pages);
   const std::string page = read(trunk);
@@ -167,6 +183,8 @@ std::optional<PageNumber> RawFile::mark_free(PageNumber trunk, std::vector<PageU
   return leaves.size();
 }
 
+// With auto-vacuum, the pages from 2 on form groups: one page of the pointer map, and then the pages that it describes.
+// Each entry has a byte for the page's type, and four for its parent.
 PageNumber RawFile::pointer_map_page_of(PageNumber number) const {
   if (header_.auto_vacuum == 0 || number < 2) return 0;
   const PageNumber group = (page_size_ - header_.reserved) / kPointerMapEntryBytes + 1;

@@ -88,8 +88,8 @@ class RawFile {
   sqlite3_file* wal_;
   std::uint32_t page_size_;
   PageNumber page_count_{0};
-  std::vector<std::pair<PageNumber, std::uint32_t>>
-      wal_frames_by_page_;  ///< Sorted, so a page's latest frame comes last.
+  /// Pairs of a page and a frame of the WAL that holds it. They are sorted, so a page's latest frame comes last.
+  std::vector<std::pair<PageNumber, std::uint32_t>> wal_frames_by_page_;
   bool has_commits_in_wal_{false};
   FileHeader header_;
   mutable std::pair<PageNumber, std::string> cached_pointer_map_page_;

@@ -1,5 +1,9 @@
 // One step in the repair of a damaged SQLite file: it inserts the readable rows of the damaged tables into the new file
 // (the "draft"), records what was lost, and adds the views and triggers.
+//
+// A "tree" is the b-tree of a table or an index, and a "definition" is a row of sqlite_schema. An "orphan" is an intact
+// page that no tree reaches, because its parent is lost. The "pointer map" of a file with auto-vacuum names the parent
+// of each page. `marked_id` is the highest event id according to the file `PATH-mark` beside the store, or 0.
 
 #include "sqlite/salvage/sqlite_rebuild.hpp"
 
@@ -37,6 +41,9 @@ class TableRebuilder {
                  LostRows& lost)
       : file_(damaged), reader_(reader), plan_(plan), draft_(draft), lost_rows_(lost) {}
 
+  // The order matters. A page counts as an orphan only once the trees that may own it have been walked. Orphans with
+  // rowids are recovered before the indexes are compared, or their rows would be reported as lost. Those without rowids
+  // come afterwards, since until then they can't be told from the pages of indexes.
   void run(std::int64_t marked_id) {
     lost_rows_.may_lack_definitions = !plan_.definitions.is_whole;
     create_trees();
@@ -59,6 +66,7 @@ class TableRebuilder {
     return !plan_.tables_to_copy.contains(table) && !plan_.unrepairable_tables.contains(table);
   }
 
+  /// Marks the pages of tables that are not rebuilt as used, so that they are not taken for orphans.
   void skip_tree(const TableNames& tables) {
     for (const SchemaEntry& tree : plan_.definitions.all)
       if (tree.root != 0 && tables.contains(tree.table)) knows_all_trees_ &= reader_.skip_tree(tree.root);
@@ -69,7 +77,9 @@ class TableRebuilder {
     lost_rows_.definitions.push_back(definition.type + " " + definition.name);
   }
 
-  /// The plan has not judged an index whose table has lost its definition. Waybill may have created that table again.
+  /// The plan has checked the indexes of known tables only. An index whose table has lost its definition is created
+  /// only if that table is one of Waybill's that has been created again, and the index needs no function of the
+  /// application's.
   bool may_create(const SchemaEntry& index) {
     if (plan_.definitions.table_and_indexes_of(index.table).front().type == "table") return true;
     const auto table = first_text(draft_.statements().get(texts::definition_of).add(index.table));
@@ -87,7 +97,9 @@ class TableRebuilder {
       record_lost_definition(definition);
   }
 
-  // Indexes come before the rows, since sorting a whole table would need memory or temporary files.
+  // Creates the tables that are rebuilt and then their indexes, and fills `trees_`. If definitions are lost, those of
+  // Waybill's own tables are taken from its schema. Indexes come before the rows, since sorting a whole table would
+  // need memory or temporary files.
   void create_trees() {
     for (const bool indexes : {false, true}) {
       for (const SchemaEntry& definition : plan_.definitions.all)
@@ -114,7 +126,8 @@ class TableRebuilder {
     return found == trees_.end() ? nullptr : &*found;
   }
 
-  // The draft keeps its own sequences while it is filled, so the old ones are applied last.
+  // Remembers a row of sqlite_sequence (a table's name and its last id), and returns false if it is none. The draft
+  // keeps its own sequences while it is filled, so prevent_id_reuse() applies the old ones last.
   bool remember_sequence(const Record& record) {
     if (record.fields.size() != 2 || record.fields[1].type != SQLITE_INTEGER) return false;
     const std::string table = draft_.text_of(record.fields[0]);
@@ -129,6 +142,8 @@ class TableRebuilder {
     ++lost_rows_.put_aside[draft_.put_aside(record)];
   }
 
+  /// Inserts the rows that can be reached from the table's root, and records its holes. A stale pointer may lead to a
+  /// page of another table, so a leaf is accepted only if it is empty or at least one of its records fits the columns.
   void copy_table(TableOrIndex& table) {
     const auto belongs_to_tree = [&](PageNumber number, const BtreePage& page) {
       if (page.has_rowids != table.has_rowids) return false;
@@ -142,7 +157,8 @@ class TableRebuilder {
         reader_.walk(table.root, belongs_to_tree, [&](const Record& record) { insert_or_put_aside(&table, record); });
   }
 
-  // Types alone can't tell an index from a table WITHOUT ROWID whose definition is lost, but the rebuilt rows can.
+  // Returns whether an orphan belongs to an index, whose entries need not be saved. Types alone can't tell an index
+  // from a table WITHOUT ROWID whose definition is lost, so one of the entries must match a row that has been rebuilt.
   bool is_of_an_index(PageNumber number, const BtreePage& page) {
     bool is_found = false;
     for (const TableOrIndex& index : trees_) {
@@ -165,8 +181,10 @@ class TableRebuilder {
     return nullptr;
   }
 
-  /// Returns the trees that the page may come from. Only facts rule one out: it has lost no page, or it could not hold
-  /// the records, or their rowids. Waybill's events are told by their many columns, also if definitions are missing.
+  /// Returns the trees that an orphan may come from, where nullptr stands for any tree that is not known. A tree is
+  /// ruled out only if it has lost no page, if the records don't fit its columns, or if their rowids are outside of its
+  /// holes. Waybill's event tables have so many columns that an exact fit rules out the loose fits and the unknown
+  /// trees.
   std::vector<const TableOrIndex*> possible_owners(PageNumber number, const BtreePage& page) {
     if (const TableOrIndex* owner = owner_by_pointer_map(number)) return {owner};
     std::vector<const TableOrIndex*> possible;
@@ -191,7 +209,8 @@ class TableRebuilder {
     return possible;
   }
 
-  // Without a hole, a page outside of all trees has only leaked, and its rows were deleted.
+  // Inserts the rows of the orphans of one kind into their table, or else into a lost-and-found table. Nothing is done
+  // if no table can have lost a page: an orphan has then merely leaked, and its rows had been deleted.
   void recover_orphan_pages(bool with_rowids) {
     const auto may_own = [&](const TableOrIndex& tree) {
       return !tree.is_index() && tree.has_rowids == with_rowids && !tree.unreadable_parts.pages.empty();
@@ -211,6 +230,7 @@ class TableRebuilder {
     });
   }
 
+  /// Deletes the events whose last overflow page was zeroed, and adds their ids to the table's holes.
   void remove_zeroed_events() {
     for (TableOrIndex& table : trees_) {
       if (!plan_.own.contains(table.name)) continue;
@@ -221,7 +241,8 @@ class TableRebuilder {
     }
   }
 
-  // An index that is whole knows just which rows its table had. Holes only tell where rows may have been.
+  // Records as lost each rowid that the index has and the rebuilt table lacks. An index that is whole knows exactly
+  // which rows its table had, whereas holes only tell where rows may have been.
   void compare_with_index(TableOrIndex& index) {
     TableOrIndex* table = find(index.table);
     const bool compares = table != nullptr && !table->rowid.empty() && index.indexes_every_row &&
@@ -236,7 +257,8 @@ class TableRebuilder {
     if (compares) lost_rows_.finish_index_comparison(table->name, index.unreadable_parts.ranges.empty());
   }
 
-  // A hole may span a long history of purged events. The counters tell how many ids are accounted for.
+  // A hole may span a long history of purged events, and so overstate the loss. At most those ids up to `last_id` are
+  // lost that are neither in the outbox or its archive, nor counted as purged or dropped (`ids_accounted_for`).
   void limit_losses_by_counters(std::int64_t last_id) {
     TableOrIndex* outbox = find(backends::kOutboxName);
     if (outbox == nullptr || outbox->unreadable_parts.ranges.empty() || last_id <= 0) return;
@@ -253,7 +275,10 @@ class TableRebuilder {
            std::any_of(table.columns.begin(), table.columns.end(), is_key);
   }
 
-  // No id is given twice: receivers and notes may remember those of lost rows.
+  // Records the holes of the tables whose losses are not known exactly, and restores sqlite_sequence. The outbox's
+  // sequence is raised above every id that is known to have existed, because receivers and metadata entries may
+  // remember the ids of lost events. Ids between the old sequence and `marked_id` belong to commits that are lost
+  // altogether.
   void prevent_id_reuse(std::int64_t marked_id) {
     const std::string outbox(backends::kOutboxName);
     const TableOrIndex* sequences = find(kSequenceTable);
@@ -281,8 +306,9 @@ class TableRebuilder {
           draft_.statements().get(text).add(table, last).run();
   }
 
-  // Triggers come after the rows, which have had their effects already. These definitions are only recorded: to run
-  // that of a virtual table would need its module, and would create the tables with its data again.
+  // Adds the views, virtual tables and triggers. Triggers come after the rows, which have had their effects already.
+  // The definitions are written straight into sqlite_schema: running that of a virtual table would need its module, and
+  // would create the tables with its data again.
   void record_remaining_definitions() {
     draft_.try_run("PRAGMA writable_schema = ON");
     for (const bool triggers : {false, true})

@@ -1,6 +1,10 @@
 // Implements `recover=salvage`, which repairs a damaged SQLite file in place. It builds a new database (the "draft")
 // from everything that is readable, keeps a copy of the damaged file, and then writes the draft over the file in one
 // transaction.
+//
+// `kept` is the path of that copy, `PATH.corrupt-N`. The draft is `PATH.corrupt-N-draft` and is removed last, so a
+// draft that is left over tells the next opening that a salvage was interrupted. `own` has the names of Waybill's
+// tables.
 
 #include "sqlite/salvage/sqlite_salvage.hpp"
 
@@ -78,8 +82,8 @@ class InPlaceReplacement {
       : path_(std::move(path)), busy_handler_(busy_timeout), damaged_db_(open_bare(path_)) {
     busy_handler_.install(damaged_db_.get());
     sqlite3_wal_autocheckpoint(damaged_db_.get(), 0);
-    sqlite3_db_config(damaged_db_.get(), SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1,
-                      nullptr);  // So that a cut file can be read.
+    // With this setting, SQLite also reads a file that is shorter than its header says.
+    sqlite3_db_config(damaged_db_.get(), SQLITE_DBCONFIG_WRITABLE_SCHEMA, 1, nullptr);
     // The first read opens the WAL, and rolls back what a power cut has left in a journal.
     const int code = sqlite3_exec(damaged_db_.get(), "SELECT count(*) FROM sqlite_schema; PRAGMA synchronous = FULL",
                                   nullptr, nullptr, nullptr);
@@ -94,7 +98,8 @@ class InPlaceReplacement {
   /// Returns what is committed. Before lock(), only the header's settings can be relied on.
   [[nodiscard]] RawFile read(std::uint32_t page_size) const { return {file_, page_size, wal_}; }
 
-  /// Takes the write lock. `draft` must have its first page.
+  /// Takes the write lock, by starting the backup with a step of no pages. `draft` must have its first page. If SQLite
+  /// refuses the file because of its header, the second try tells it to treat the file as empty.
   void lock(sqlite3* draft) {
     int code = try_lock(draft);
     ignores_header_ = code == SQLITE_NOTADB || code == SQLITE_CORRUPT || code == SQLITE_READONLY;
@@ -115,8 +120,9 @@ class InPlaceReplacement {
       throw_error(code, "replace", sqlite3_errstr(code));
     backup_.reset();
     if (!ignores_header_) return;
-    // Connections learn of new tables by a change of the schema's version. The backup raises it, but now from 0, and 1
-    // is just what a copy of a database has.
+    // Other connections reload the schema only when its version changes. The backup adds 1 to the old version, but with
+    // the header ignored that counts as 0. They may well have cached the version 1, which any copy of a database has,
+    // so a random one is set.
     sqlite3_db_config(damaged_db_.get(), SQLITE_DBCONFIG_RESET_DATABASE, 0, nullptr);
     std::uint32_t version = 0;
     sqlite3_randomness(sizeof version, &version);
@@ -156,6 +162,7 @@ void start_draft(sqlite3* draft, std::uint32_t page_size, const FileHeader& head
                      "PRAGMA user_version = 0");
 }
 
+/// Copies the pages of the intact tables, rebuilds the others from their rows, and returns what was lost.
 LostRows::Summary fill_draft(sqlite3* handle, const RawFile& damaged, BtreeReader& reader, const SalvagePlan& plan,
                              const SqliteOptions& options) {
   const FileHeader& header = damaged.header();
@@ -222,6 +229,7 @@ SalvagePlan plan_under_lock(const RawFile& file, BtreeReader& reader, const Dama
   return plan_salvage(found, own);
 }
 
+/// Sets `may_be_replaced` just before the commit. If it throws while that is still false, the file has its old content.
 SalvageResult build_draft_and_replace(const SqliteOptions& options, const std::string& kept, const Damage& damage,
                                       const TableNames& own, bool& may_be_replaced) {
   const std::string path = real_path_of(options.path);

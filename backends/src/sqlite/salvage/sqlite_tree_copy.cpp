@@ -1,5 +1,7 @@
 // Copies the b-trees of tables and their indexes, page by page, from a damaged SQLite file to the new file (the
 // "draft") that will replace it. No row is interpreted, so the application's data stays exactly as it is.
+//
+// In a file with auto-vacuum, the "pointer map" records the kind and the parent of each page, so it is written too.
 
 #include "sqlite/salvage/sqlite_tree_copy.hpp"
 
@@ -23,10 +25,13 @@ class BtreeCopier {
   BtreeCopier(const RawFile& from, sqlite3_file* to, PageNumber pages)
       : damaged_file_(from), draft_file_(to), last_draft_page_(pages), is_page_copied_(std::size_t{from.pages()} + 1) {}
 
+  /// Copies the page `number` and all below it to the draft's page `target`. An interior cell begins with its child's
+  /// number, a cell that overflows ends with that of its first overflow page, and the rightmost child is at the offset
+  /// 8.
   void copy_page(PageNumber number, PageNumber target, int depth = 0) {
     const std::string old = depth <= kMaxTreeDepth ? read_page_unless_copied(number) : std::string{};
     const std::optional<BtreePage> page = parse_tree_page(old, false);
-    // Its pointers can't be found, and with the old numbers they would lead into other tables.
+    // A broken page becomes zeros. Its pointers can't be renumbered, and the old ones would lead into other tables.
     if (!page) return write_page(target, {});
     std::string bytes = old;
     const auto copy_child = [&](PageNumber child, std::size_t pointer) {
@@ -44,7 +49,8 @@ class BtreeCopier {
     write_page(target, std::move(bytes));
   }
 
-  /// A new change counter makes SQLite read the file again.
+  /// Updates the draft's header: the change counter (at 24, and again at 92), so that SQLite drops its cached pages,
+  /// the number of pages (28), and the schema format (44) in which the copied trees were written.
   void finish() {
     std::string header(kFileHeaderSize, '\0');
     throw_unless_ok(draft_file_->pMethods->xRead(draft_file_, header.data(), kFileHeaderSize, 0));
@@ -77,7 +83,8 @@ class BtreeCopier {
     write(number, 0, bytes);
   }
 
-  /// Both files have their pointer maps in the same places.
+  /// Allocates the draft's next page, writes its entry in the pointer map, and returns its number. Both files have
+  /// their pointer maps in the same places, so the damaged file can tell which pages to skip.
   PageNumber append(PointerMapEntry entry) {
     while (damaged_file_.is_reserved(++last_draft_page_)) write_page(last_draft_page_, {});
     if (const PageNumber map = damaged_file_.pointer_map_page_of(last_draft_page_); map != 0) {
@@ -118,7 +125,9 @@ std::vector<SchemaEntry> trees_to_copy(const SchemaEntries& definitions, const T
 
 }  // namespace
 
-// SQLite allocates the roots, since with auto-vacuum they must all lie at the start of the file.
+// Gives each tree that will be copied a root page and its definition. SQLite has to allocate the roots, since with
+// auto-vacuum they must all lie at the start of the file. The real definitions may need the application's functions, so
+// dummy tables are created, and their rows in sqlite_schema are then overwritten (`redefine_root`).
 void create_empty_trees_for_copy(sqlite3* draft, const SchemaEntries& definitions, const TableNames& tables) {
   const std::vector<SchemaEntry> trees = trees_to_copy(definitions, tables);
   Statements statements(driver_of(draft));

@@ -11,6 +11,7 @@
 namespace waybill::sqlite {
 namespace {
 
+/// Adds the name in each `CREATE TABLE [IF NOT EXISTS] name (` of the script.
 void add_tables_of(std::string_view script, TableNames& tables) {
   constexpr std::string_view kCreate = "CREATE TABLE ";
   for (std::size_t at = 0; (at = script.find(kCreate, at)) != std::string_view::npos;) {
@@ -20,7 +21,8 @@ void add_tables_of(std::string_view script, TableNames& tables) {
   }
 }
 
-/// Returns the rest of each note's name that begins with `prefix`, which ends with a blank.
+/// Returns the rest of the name of each note (a row of waybill_note) that begins with `prefix`, which ends with a
+/// blank. The query takes a range of names, and `!` is the character after the blank.
 std::vector<std::string> note_names_with_prefix(Statements& statements, std::string_view prefix) {
   std::string end(prefix);
   end.back() = '!';
@@ -44,6 +46,8 @@ const TableNames& standard_tables() {
   return tables;
 }
 
+// Starts from the tables that Waybill creates in every store. It removes those that the application has made under such
+// a name, and adds the delivery tables and the tables of copies that `init` has recorded for adopted tables.
 TableNames own_tables(const backends::Driver& driver) {
   Statements statements(driver);
   if (backends::schema_version(statements) == 0) return {};

@@ -23,7 +23,8 @@ namespace {
 namespace texts = sql::sqlite;
 using backends::MissingPart;
 
-/// Returns the table of each table and index, by name. A table that is renamed takes its indexes along.
+/// Returns the table of each table and index, by name. An index's name alone proves nothing, because a table that is
+/// renamed takes its indexes along. The columns of `schema_parts` are: is an index, table, name, CREATE statement.
 std::map<std::string, std::string> table_by_object_name(Statements& statements) {
   std::map<std::string, std::string> tables;
   for (const Query parts(statements.get(texts::schema_parts)); parts->next();)
@@ -61,8 +62,11 @@ std::vector<MissingPart> missing_parts_or_name_clash(Statements& statements, con
   return missing;
 }
 
+/// Runs and records the migrations after the first `found`. One that indexes biz_message_event is only recorded if the
+/// application has made that table.
 void run_migrations(Statements& statements, std::size_t found) {
-  // A dump of the schema alone has the tables, but no record of them. What it lacks is created as missing.
+  // A database that was restored from a dump of the schema alone has the tables, but no record of the migrations. They
+  // are then only recorded, and whatever the dump lacks is created later as a missing part.
   const bool are_made = found == 0 && has_table(statements, backends::kOutboxName);
   const bool has_their_jobs = is_application_owned(statements, shape_rules(), backends::kJobsName);
   const TableNames theirs = found == 0 && !are_made ? find_application_made_tables(statements) : TableNames{};
@@ -98,6 +102,7 @@ void migrate(backends::InitRun& run, const SqliteOptions& options) {
                                .mend = [&](const backends::TableDrift& drift) { mend_table(statements, drift); }});
 }
 
+/// `at_once` runs the work that it is given in one transaction, or directly when only a plan is made.
 void run_init(backends::InitRun& run, const SqliteOptions& options,
               const std::function<void(const std::function<void()>&)>& at_once) {
   at_once([&] { migrate(run, options); });
@@ -155,8 +160,8 @@ void ensure_index(Statements& statements, std::string_view name, std::string_vie
 namespace waybill {
 
 std::string sqlite_schema_sql(const SqliteOptions& options) {
-  // The plain client creates what a fresh file gets from `init`. A savepoint is a transaction there, and part of the
-  // one that a migration tool brings.
+  // The script makes the sqlite3 shell create what a fresh file gets from `init`. It uses a savepoint, which acts as a
+  // transaction by itself, but can also be nested in the transaction of a migration tool.
   std::string text = sqlite::new_file_pragmas(options) + "SAVEPOINT waybill_init;\n";
   text += std::string(sql::sqlite::create_version_table) + ";\n\n";
   std::size_t version = 0;

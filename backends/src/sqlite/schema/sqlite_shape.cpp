@@ -1,5 +1,8 @@
 // Reads the columns and keys (the "shape") of Waybill's tables in SQLite, says what they should be, and rebuilds a
 // table that differs.
+//
+// A difference is called "drift", and typically comes from an ORM's automatic migration. In the names below, `real` is
+// what the file has, and `wanted` is what Waybill's migrations create.
 
 #include "sqlite/schema/sqlite_shape.hpp"
 
@@ -14,7 +17,8 @@ using backends::TableShape;
 constexpr const char* kInboxName = "biz_event_inbox";
 constexpr std::string_view kInboxTimeWithoutDefault = "consume_time INTEGER NOT NULL,";
 
-/// Returns the table's CREATE statement, followed by those of its indexes and triggers.
+/// Returns the table's CREATE statement, followed by those of its indexes and triggers. The columns of `schema_parts`
+/// are: is an index, table, name, CREATE statement.
 std::vector<std::string> create_statements_of(Statements& statements, const std::string& table) {
   std::vector<std::string> parts;
   for (const Query row(statements.get(sql::sqlite::schema_parts)); row->next();)
@@ -51,7 +55,9 @@ std::string column_definition_sql(const ColumnShape& column) {
          (column.default_value.empty() ? "" : " DEFAULT " + column.default_value) + column.rest;
 }
 
-/// Rebuilds a table, as SQLite can't alter a column. Views, triggers and foreign keys then refer to the new one.
+/// Rebuilds a table with the statement `create`, as SQLite can't alter a column. `values` are the expressions over the
+/// old rows that fill `columns`. With legacy_alter_table, the rename leaves views, triggers and foreign keys as they
+/// are, so that they then refer to the new table.
 void rebuild_table(Statements& statements, const std::string& table, const std::string& create,
                    const std::string& columns, const std::string& values) {
   std::string script = "PRAGMA legacy_alter_table = ON; ALTER TABLE " + table + " RENAME TO waybill_former; " +
@@ -62,6 +68,8 @@ void rebuild_table(Statements& statements, const std::string& table, const std::
   statements.driver().execute(script, "repair " + table);
 }
 
+/// Rebuilds the table with its drifted columns corrected and its missing ones added. Other columns and the constraints
+/// keep their text, and a NULL that a corrected column may not have is replaced by the column's default.
 void repair_columns(Statements& statements, const backends::TableDrift& drift) {
   const TableShape& table = drift.real;
   std::string definitions;
@@ -109,6 +117,8 @@ std::string with_inbox_default(std::string_view migration) {
   return text;
 }
 
+// Returns whether the inbox is exactly as the third migration creates it. That lacks a default for consume_time, and a
+// released migration is never edited, so with_inbox_default() adds the current time in microseconds.
 bool lacks_inbox_default(Statements& statements) {
   const std::vector<std::string> parts = create_statements_of(statements, kInboxName);
   return !parts.empty() && sql::sqlite::kSchema[2].text.starts_with(parts.front());

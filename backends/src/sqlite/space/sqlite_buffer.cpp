@@ -1,5 +1,9 @@
 // Enforces the limits `max_events` and `max_bytes` of a SQLite store. It purges finished events first, and then drops
-// undelivered ones or refuses the append. sqlite_buffer.hpp explains the order, and the terms "class" and "owed".
+// undelivered ones or refuses the append, as the option `on_full` says.
+//
+// An event's "class" is its priority under the option `drop_order`, and the class with the rank 0 is dropped first. A
+// finished event is "owed" while a subscription has yet to deliver it, and "unneeded" otherwise. Removing an unneeded
+// event is a purge, and removing an owed or an unfinished one is a drop. `held` is the number of unfinished events.
 
 #include "sqlite/space/sqlite_buffer.hpp"
 
@@ -24,11 +28,14 @@ constexpr std::int64_t kRowsPerRemoval = 10;  // Small, to remove few rows too m
 using Ids = std::vector<std::int64_t>;
 using backends::Drops;
 
+/// Deletes finished events, and keeps them in the daily counts. Raising `rollup_turn` makes a rollup that has read the
+/// table before this discard its result (sqlite_rollup.cpp).
 void remove_finished(Statements& statements, backends::EventTable table, std::span<const std::int64_t> ids) {
   purge_rows(statements, table, counter(statements, "rollup_cursor"), ids);
   add_to_counter(statements, "rollup_turn", 1);
 }
 
+/// Returns the first few ids of the query `text`, whatever their age. `not_needed_condition` leaves out owed events.
 Ids oldest_finished_ids(Statements& statements, std::string_view text, const std::string& not_needed_condition = {}) {
   return integers(get_unless_still_needed(statements, text, not_needed_condition)
                       .add(std::numeric_limits<std::int64_t>::max(), kRowsPerRemoval));
@@ -60,6 +67,7 @@ Buffer::Buffer(Statements& statements, const Bounds& bounds, std::optional<std::
   if (bounds_.order != nullptr) bounds_.order->ensure_index(statements_);
 }
 
+// Returns the next finished or waiting events to go: the oldest of the lowest class that has any.
 DropCandidates Buffer::first(DropStage stage, std::int64_t most, const std::string& not_needed_condition) {
   if (bounds_.order != nullptr) return bounds_.order->first(statements_, stage, most, not_needed_condition);
   if (stage == DropStage::finished) return {oldest_finished_ids(statements_, texts::finished, not_needed_condition)};
@@ -85,8 +93,9 @@ void Buffer::purge_unneeded_events() {
   if (may_have_purgeable_events_) --removals_left_;
 }
 
-/// The events' queued deliveries go too, or they would fill the buffer. Held ones are left to a relay, since others may
-/// stand behind them, and so are those of jobs.
+/// Deletes the events and counts them as dropped. Their queued deliveries to subscriptions go too, or they would fill
+/// the buffer. Deliveries in waybill_subscription_held are left to a relay, since others may wait behind them, and so
+/// are all deliveries from the job queue.
 void Buffer::drop(DropStage stage, const DropCandidates& events) {
   const Ids& ids = events.ids;
   if (stage == DropStage::finished) {
@@ -130,6 +139,8 @@ void Buffer::require_possible(std::uint64_t bytes) {
   if (file_bytes_for(bytes) > std::max(size, file_budget_.disk().largest_file())) refuse(Drops::kCauseDiskFull);
 }
 
+// Once it has to remove events under max_bytes, it frees FileSizeBudget::step() more than it needs, so that not every
+// append has to measure the file. It still succeeds if only that extra can't be freed.
 bool Buffer::make_room(std::span<const NewEvent> events, std::uint64_t bytes) {
   const std::int64_t needed = file_bytes_for(bytes);
   const auto shortage = [&](std::int64_t step) -> const char* {
@@ -162,6 +173,10 @@ bool Buffer::shrink(std::size_t most) {
   return end != RemovalOutcome::interrupted;
 }
 
+// Removes a few events at a time for as long as `shortage` names a cause. Unneeded events go first. After that, only
+// drop_oldest goes on: it takes the lowest class, and within a class the owed events before the waiting ones. It never
+// drops a class that is higher than that of one of the incoming `events`. `allowed_rank` is the last rank that has
+// passed this test, which saves repeating it.
 Buffer::RemovalOutcome Buffer::remove_events_until_room(std::span<const NewEvent> events,
                                                         const ShortageCheck& shortage) {
   std::size_t allowed_rank = 0;
@@ -230,7 +245,9 @@ void Buffer::enforce_max_events() {
   }
 }
 
-// A count takes time in proportion to the backlog, so it is repeated only when an eighth of that has changed.
+// Returns whether the store is more than half full of unfinished events, by `max_events`, by `max_bytes` or by the
+// disk. A count takes time in proportion to the backlog, so the last answer is reused until an eighth as many events
+// have been appended or delivered.
 bool DropRisk::is_drop_likely_soon(Statements& statements, const Bounds& bounds, std::size_t events) {
   if (bounds.on_full != OnFull::drop_oldest || !bounds.any()) return false;
   const std::int64_t last_id = last_event_id(statements);
@@ -257,6 +274,8 @@ bool DropRisk::is_drop_likely_soon(Statements& statements, const Bounds& bounds,
   return is_drop_likely_soon_;
 }
 
+// Estimates how many more events with such a payload the store takes before it refuses one, or returns SIZE_MAX if it
+// knows no limit. The bytes limit the result only while there are unfinished events and nothing can be purged.
 std::size_t event_capacity_left(Statements& statements, const Bounds& bounds, std::uint64_t payload_bytes) {
   constexpr std::uint64_t kUsualEvent = 1024;
   if (bounds.on_full == OnFull::drop_oldest || !bounds.any()) return SIZE_MAX;

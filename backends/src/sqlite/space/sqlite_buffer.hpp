@@ -54,7 +54,7 @@ class Buffer {
   void note_inserted(std::span<const AppendResult> results);
   /// Drops an event that was just inserted although make_room() had none for it.
   void drop_new(const NewEvent& event, std::int64_t id);
-  /// Drops what is above max_events, new events included: see buffer_places(). Throws `full`.
+  /// Drops what is above max_events, new events included: see effective_buffer_capacity(). Throws `full`.
   void enforce_max_events();
 
   [[nodiscard]] std::optional<std::uint64_t> held() const noexcept { return unfinished_count_; }

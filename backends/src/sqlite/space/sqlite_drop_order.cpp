@@ -1,5 +1,9 @@
 // Decides which undelivered events a size-limited SQLite store drops first when it is full. The option `drop_order`
 // divides events into classes by topic and channel, and an index on each class's rank finds the next ones to drop.
+//
+// That index, idx_outbox_drop, is on two expressions. {stage} is 1 for an event that waits or is dead, 2 for a finished
+// one, and 0 for one that must stay. {rank} is the position of the event's class in the order, where 0 goes first. In
+// the query, {unowed} is an optional condition that leaves out the events which a subscription still needs.
 
 #include "sqlite/space/sqlite_drop_order.hpp"
 
@@ -15,14 +19,16 @@ namespace texts = sql::sqlite;
 
 constexpr std::string_view kCounterPrefix = "dropped:";
 
-/// Returns the condition of glob_match(). Whether GLOB matches a BLOB depends on how a writer's SQLite was built.
+/// Returns an SQL condition that matches `text` as glob_match() does in C++, where `[` is an ordinary character. The
+/// value is cast to text, because whether GLOB matches a BLOB depends on how a writer's SQLite was built.
 std::string glob_condition_sql(const char* text, const std::string& glob) {
   std::string literal = backends::replaced_everywhere(backends::enclosed(glob, '\''), "[", "[[]");
-  literal = backends::replaced_everywhere(std::move(literal), "{", "' || char(123) || '");  // Braces enclose names.
+  literal = backends::replaced_everywhere(std::move(literal), "{", "' || char(123) || '");  // `{` starts a placeholder.
   return std::string("coalesce(CAST(") + text + " AS TEXT), '') GLOB " + literal;
 }
 
-/// The first WHEN that holds counts.
+/// Returns the CASE expression for {rank}. `ranks` has the indexes of the classes in the order in which they are
+/// tested, and the first that matches counts. An event without a topic is matched by its type.
 std::string rank_expression(const std::vector<RoutePattern>& classes, const std::vector<std::size_t>& ranks) {
   std::string text = "CASE";
   for (const std::size_t rank : ranks) {

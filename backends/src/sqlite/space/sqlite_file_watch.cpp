@@ -4,6 +4,9 @@
 // Checkpoints and size limits are normally enforced in Waybill's own transactions. An application that inserts with
 // plain SQL triggers neither, so its WAL and its file could fill the disk. A thread therefore waits for writes to the
 // file, and then checkpoints, makes room and checks for damage.
+//
+// The "reserve" is disk space that the store holds in the file `PATH-reserve`, and "headroom" is the part of the disk
+// that a store with limits leaves to its WAL and that reserve (sqlite_reserve.hpp).
 
 #include <algorithm>
 #include <thread>
@@ -70,7 +73,9 @@ class FileMaintenance {
  private:
   static constexpr std::size_t kMaxRemovalsPerTransaction = 4096;
 
-  /// Checkpoints a little later than our own connections, which would otherwise each be followed by one more.
+  /// Checkpoints when the WAL is an eighth beyond its usual limit, or has grown by that much since the last try. The
+  /// margin lets our own connections go first, whose checkpoints would otherwise each be followed by one more. A retry
+  /// with a doubling delay is scheduled before each try, and cancelled only if that succeeds.
   void checkpoint(Store& store) {
     Connection& connection = store.connection();
     const std::int64_t usual = longest_wal(store.options(), connection.real_path());
@@ -97,7 +102,8 @@ class FileMaintenance {
     store.reserve().maintain();
   }
 
-  /// Makes room for the events that plain SQL inserts.
+  /// Makes room for the events that plain SQL inserts. It removes events in bounded transactions, which are made
+  /// smaller if the disk has no room for their WAL.
   void make_room(Store& store, bool may_drop) {
     if (std::exchange(last_try_could_drop_events_, may_drop) != may_drop) next_room_attempt_at_ = Duration{0};
     is_making_room_postponed_ = steady_time() < next_room_attempt_at_;
@@ -140,15 +146,15 @@ class FileMaintenance {
       returned = static_cast<std::int64_t>(shrink_file(store, pages));
   }
 
-  std::int64_t wal_end_at_last_checkpoint_{
-      0};  ///< The WAL ended here at the last checkpoint, and has not started over since.
+  /// Where the WAL ended at the last try to checkpoint, or 0 if it has started over since.
+  std::int64_t wal_end_at_last_checkpoint_{0};
   Duration checkpoint_retry_delay_{0};
   Duration checkpoint_retry_at_{0};
   Duration next_room_attempt_at_{0};  ///< Not enough could be freed, so the next try waits until this time.
-  std::int64_t allowed_file_bytes_{
-      INT64_MAX};  ///< The file had this size while the disk had its headroom, or at the start.
+  /// The size to which the file may be shrunk back: what it had while the disk had its headroom, or at the start.
+  std::int64_t allowed_file_bytes_{INT64_MAX};
   bool is_making_room_postponed_{false};
-  bool last_try_could_drop_events_{false};  ///< As at the last try.
+  bool last_try_could_drop_events_{false};  ///< The last `may_drop`. A change of it ends the postponement.
   std::string last_error_;
 };
 
@@ -187,8 +193,8 @@ class FileWatchThread {
   FileWatchThread& operator=(const FileWatchThread&) = delete;
 
  private:
-  static constexpr Duration kPauseBetweenRounds =
-      std::chrono::milliseconds{5};  // Short, as the WAL may grow unseen meanwhile.
+  /// The pause is short, as the WAL may grow unseen meanwhile.
+  static constexpr Duration kPauseBetweenRounds = std::chrono::milliseconds{5};
   static constexpr Duration kDamageCheckInterval = std::chrono::hours{24};
   static constexpr Duration kDamageRecheckDelay = std::chrono::minutes{1};
 
@@ -205,7 +211,8 @@ class FileWatchThread {
   /// Opens the thread's own connection at its first use, since most relays never need it.
   Store& store() { return store_ ? *store_ : store_.emplace(requested_options_); }
 
-  // Plain SQL reports no damage, and neither do the application's own statements.
+  // Plain SQL reports no damage, and neither do the application's own statements. So with recover=salvage the file is
+  // checked once a day. It is also checked, whatever the options, when an append has left the file `PATH-suspect`.
   void check_damage_if_due() {
     const Duration now = steady_time();
     const bool is_suspected = now >= earliest_damage_recheck_ && is_damage_suspected(path_);

@@ -1,6 +1,14 @@
 // Keeps disk space in reserve, in a file named `PATH-reserve`, and gives it back when needed, so that a SQLite store
 // can still deliver and purge events on a full disk. Without free space SQLite can't checkpoint its WAL, and so can't
 // even delete rows.
+//
+// The calculations use these terms:
+// - "File growth" is what the database file must grow by at the next checkpoint, for pages that are only in the WAL.
+// - "Working space" is enough for a few small transactions.
+// - "Delivery space" is the working space plus an estimate of how much the rows grow when all pending events are
+//   delivered.
+// - "Headroom" is what the file of a store with size limits must leave to its WAL and its reserve.
+// - The disk is "low" when less than four times the largest reserve is free. Only then is each transaction checked.
 
 #include "sqlite/space/sqlite_reserve.hpp"
 
@@ -92,11 +100,11 @@ void release_reserve(const std::string& store, std::int64_t wanted) {
     resize_reserve(store, std::max<std::int64_t>(0, length_of(store + kReserveSuffix) - missing - 8 * kKiB));
 }
 
+// Even a reader needs the WAL's index (`PATH-shm`), which takes 8 bytes for each frame and grows in blocks of 32 KiB.
 void make_room_to_open(const std::string& store) {
   const std::string wal = store + "-wal";
   const std::int64_t frames = length_of(wal) / std::max<std::uint32_t>(wal_page_size(wal), 512);
-  release_reserve(store,
-                  32 * kKiB + 8 * frames - length_of(store + "-shm"));  // The WAL's index is allocated in blocks.
+  release_reserve(store, 32 * kKiB + 8 * frames - length_of(store + "-shm"));
 }
 
 DiskShare::DiskShare(std::string store)
@@ -159,6 +167,8 @@ DiskReserve::SpaceUsage DiskReserve::measure() {
   return sizes;
 }
 
+// With `draw`, the reserve is released for the transaction. It keeps only the file growth of the next checkpoint, and
+// not even that if the checkpoint no longer fits anyway.
 void DiskReserve::begin(bool draw) {
   is_using_reserve_ = false;
   if (!is_low()) return;
@@ -167,6 +177,7 @@ void DiskReserve::begin(bool draw) {
   if (draw) release_space(sizes_at_begin_.wal_fits() ? sizes_at_begin_.file_growth_bytes : 0);
 }
 
+// Shortens a failure reason when space is scarce, so that recording it does not use up what delivery needs.
 std::string DiskReserve::reason_to_keep(std::string_view reason, std::string_view owner) const {
   constexpr std::size_t kBrief = 40;  // bytes
   std::string kept = clip_reason(reason);
@@ -180,7 +191,8 @@ std::string DiskReserve::reason_to_keep(std::string_view reason, std::string_vie
 void DiskReserve::check_space_before_commit(Purpose purpose) {
   if (is_disk_low_) require_room(purpose);
   if (!is_using_reserve_) return;
-  // The commit releases the lock, so all but its last pages are written before it.
+  // The reserve must be taken back under the write lock, which the commit releases. So the dirty pages are written now,
+  // and only room for the commit's last few pages is left free.
   if (const int code = sqlite3_db_cacheflush(connection_.handle()); code != SQLITE_OK)
     throw_error(code, "sqlite", sqlite3_errstr(code));
   reclaim_space(4 * std::max(sizes_at_begin_.page, 4 * kKiB));  // A disk allocates whole blocks.
@@ -197,6 +209,8 @@ void DiskReserve::release_space(std::int64_t except) {
   resize_reserve(path_, except);
 }
 
+// Grows the reserve back to its size before release_space(), as far as the disk allows, and leaves `except` bytes free.
+// It allocates those bytes too, and then gives them back.
 void DiskReserve::reclaim_space(std::int64_t except) {
   // The only way to learn how much a disk has left is to allocate it.
   const DiskSpace disk = disk_space_of(path_);
@@ -205,6 +219,9 @@ void DiskReserve::reclaim_space(std::int64_t except) {
   resize_reserve(path_, std::max(before, held() - except));
 }
 
+// Throws `full` if the transaction has grown the database, and the reserve can't hold the file growth plus a margin.
+// The margin is largest for an append and 0 for a removal. So on a disk that fills up, appends fail first, then claims
+// and other changes, and then settlements.
 void DiskReserve::require_room(Purpose purpose) {
   const SpaceUsage sizes = measure();
   // Once the WAL no longer fits, there is nothing to protect, and delivery goes as far as it gets.
@@ -234,6 +251,9 @@ void DiskReserve::maintain() noexcept {
   }
 }
 
+// Brings the reserve to its proper size. On a disk with room, that grows with the file and the WAL. On a low disk it is
+// about half of the remaining room, plus the file growth. Apart from that growth, it is at least the delivery space and
+// at most `max_reserve_bytes_`.
 void DiskReserve::refill() {
   SpaceUsage sizes = measure();
   if (::geteuid() == 0)

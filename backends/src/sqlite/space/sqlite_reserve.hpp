@@ -14,7 +14,8 @@
 
 namespace waybill::sqlite {
 
-/// The purpose of a transaction. Each kind must leave room for those after it in this list.
+/// The purpose of a write transaction. On a nearly full disk, each kind must leave room for those after it in this
+/// list. So appends fail first, while events can still be claimed (`change`), settled and removed.
 enum class Purpose { append, change, settle, remove, make_room };
 
 /// Returns the free bytes of the store's disk, plus its reserve.
@@ -85,18 +86,21 @@ class DiskReserve {
   [[nodiscard]] std::int64_t spare_pages() const noexcept {
     return is_disk_low_ ? sizes_at_begin_.room() / sizes_at_begin_.page / 8 : std::numeric_limits<std::int64_t>::max();
   }
+  /// Returns the present size of the reserve.
   [[nodiscard]] std::int64_t held() const;
 
  private:
   struct SpaceUsage {
-    std::int64_t page{0};
+    std::int64_t page{0};               ///< The page size.
     std::int64_t file{0};               ///< The file's size after a checkpoint.
     std::int64_t file_growth_bytes{0};  ///< The part of that size that the disk has yet to provide.
     std::int64_t wal{0};
-    std::int64_t usable_bytes{0};         ///< The free space plus the reserve.
-    std::int64_t working_space_bytes{0};  ///< Enough for a few small transactions.
-    std::int64_t delivery_space_bytes{0};
+    std::int64_t usable_bytes{0};          ///< The free space plus the reserve.
+    std::int64_t working_space_bytes{0};   ///< Enough for a few small transactions.
+    std::int64_t delivery_space_bytes{0};  ///< That, plus the growth of the rows when all are delivered.
+    /// Returns whether the disk has the space to checkpoint the WAL into the file.
     [[nodiscard]] bool wal_fits() const noexcept { return file_growth_bytes <= usable_bytes; }
+    /// Returns the usable space after such a checkpoint has emptied the WAL, or that of now if it does not fit.
     [[nodiscard]] std::int64_t room() const noexcept {
       return wal_fits() ? usable_bytes + wal - file_growth_bytes : usable_bytes;
     }

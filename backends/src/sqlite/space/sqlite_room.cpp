@@ -1,5 +1,9 @@
 // Works out how much more a size-limited SQLite store may hold, given `max_bytes`, the free space on its disk, and the
 // size of the application's own tables in the same file.
+//
+// The file's "share" is three quarters of `max_bytes`, and the WAL has the rest. The application's tables count against
+// that share only up to half of it. Beyond that the limit grows with them, since removing events would not help.
+// Measuring their size is slow, so the result is kept in two counters for later transactions.
 
 #include "sqlite/space/sqlite_room.hpp"
 
@@ -54,6 +58,9 @@ FileSizeBudget::FileSizeBudget(Statements& statements, sqlite3* db, std::uint64_
   if (growth >= 0 && growth <= max_bytes_ / 16) application_bytes_ = recorded;
 }
 
+// Counts the pages of whichever is probably smaller, with SQLite's virtual table dbstat: the application's tables, or
+// Waybill's, which are then subtracted from the used part of the file. Without dbstat the queries fail with `schema`,
+// and Waybill's pages are read directly. If that fails too, the recorded size stays.
 void FileSizeBudget::measure() {
   namespace texts = sql::sqlite;
   Statements file(driver_of(db_));
@@ -96,7 +103,8 @@ std::int64_t FileSizeBudget::left() const {
   return file_bytes(statements_).room(std::min(max_size_by_limit(), max_size_by_disk()));
 }
 
-// The removal must also fit into the WAL.
+// Returns how much more than is needed to free after a measurement. It grows with what that measurement had to read, so
+// that an expensive one is seldom repeated. The removal must also fit into the WAL.
 std::int64_t FileSizeBudget::step() const noexcept {
   return std::min({last_measurement_bytes_read_ / 32, max_bytes_ / 64, disk_budget_.longest_wal() / 4});
 }

@@ -1,6 +1,12 @@
 // The SQL functions waybill_time() and waybill_time_like(), which read and write the times in an application's existing
 // SQLite table. SQLite has no type for times, so they recognise the numbers and texts that various drivers write. Each
 // such format is a "form".
+//
+//   waybill_time(VALUE, ZONE)
+//     Returns microseconds since 1970, or NULL if VALUE is no time. ZONE applies to texts that name no zone.
+//   waybill_time_like(MICROSECONDS, ZONE, IS_NUMBER, SAMPLE...)
+//     Returns the time in the form of the first usable sample. Without one, it returns microseconds if IS_NUMBER,
+//     and else a text such as `2026-01-02 15:04:05.000`.
 
 #include "sqlite/times/sqlite_time_forms.hpp"
 
@@ -23,8 +29,8 @@ using backends::TimeZone;
 constexpr std::int64_t kMicrosPerDay = 86'400'000'000;
 constexpr double kJulianDayOf1970 = 2440587.5;
 constexpr double kJulianDaysLimit = 5373484.5;  // Julian days end in the year 10000.
-constexpr std::int64_t kEpochSecondsLimit =
-    100'000'000'000;  // Seconds end in the year 5138, which is 1973 in milliseconds.
+// A number's magnitude tells its unit. Seconds end in the year 5138, which read as milliseconds is 1973.
+constexpr std::int64_t kEpochSecondsLimit = 100'000'000'000;
 constexpr std::int64_t kEpochMillisLimit = 100'000'000'000'000;       // These are the same years, one unit further.
 constexpr std::int64_t kEpochMicrosLimit = 253'402'300'800'000'000;   // Microseconds end in the year 10000.
 constexpr std::int64_t kDotNetTicksAt1970 = 621'355'968'000'000'000;  // .NET counts 100 ns from the year 1.
@@ -177,6 +183,7 @@ std::optional<ParsedTime> time_of_value(sqlite3_value* value, const TimeZone& zo
   return read ? read : time_of_digits(value, text);
 }
 
+/// Edits the result of format_time(), such as `2026-01-02T15:04:05.000000Z`, into the given form.
 std::string time_as_text(Timestamp time, const TimeFormat& form, const TimeZone& zone) {
   std::string text = format_time(form.has_offset ? time + form.offset : zone.to_local(time));
   text[4] = text[7] = form.date_separator;

@@ -1,5 +1,8 @@
 // Corrects times that an application has written into Waybill's SQLite tables in seconds, milliseconds or nanoseconds,
 // where the tables count microseconds since 1970.
+//
+// The magnitude alone does not prove a wrong unit, because a device whose clock is not set writes equally small numbers
+// and really means 1970. The row's other times tell the two cases apart.
 
 #include "sqlite/times/sqlite_units.hpp"
 
@@ -33,6 +36,7 @@ std::optional<Timestamp> reinterpret_by_magnitude(Timestamp written) {
 
 bool is_plausible_wall_clock_time(Timestamp time) { return time >= kEarliestSetClock; }
 
+/// Reads a row of the queries `created_in_other_units` and `due_in_other_units`.
 Event read_times(const Statement& row) {
   Event event;
   event.id = row.integer(0);
@@ -70,6 +74,7 @@ class SqliteStoreTimes final : public backends::StoreTimes {
         write_times(store_.rows(), event);
   }
 
+  // Corrects the events that no rollup has seen yet, which would otherwise be counted for a wrong day.
   void before_rollup() override {
     constexpr std::size_t kAtOnce = 500;
     const auto table = [&]() -> Statements& { return store_.table().require(backends::Table::Use::daily_counts); };
@@ -94,17 +99,20 @@ class SqliteStoreTimes final : public backends::StoreTimes {
   [[nodiscard]] const std::optional<TableModel>& model() const { return store_.options().table; }
 
   Store& store_;
-  bool counts_only_;  ///< Only the tables that waybill makes have an archive.
+  bool counts_only_;  ///< All times are microseconds, as in Waybill's tables, which alone have an archive.
 };
 
 }  // namespace
 
+// Corrects the event's three times where their unit is clearly wrong, and returns whether it has changed any. A
+// plausible update_time on a row that no relay has touched proves that the writer's clock was set.
 bool put_in_units(Event& event, Timestamp now) {
   if (!is_plausible_wall_clock_time(now)) return false;
   const bool untouched = event.publish_status == Status::pending && !event.last_publish_time;
   const bool clock_was_set = untouched && is_plausible_wall_clock_time(event.update_time);
   bool changed = false;
-  // Without other evidence only a recent time is corrected: a device writes the same in three seconds of its uptime.
+  // Without that proof, a small number is corrected only if the result lies in the last 30 days. A device with an unset
+  // clock writes the numbers of those days' seconds during only three seconds of its uptime.
   for (Timestamp* time : {&event.create_time, &event.update_time}) {
     const std::optional<Timestamp> meant = reinterpret_by_magnitude(*time);
     if (!meant || *meant > now + std::chrono::days{1}) continue;
@@ -112,7 +120,8 @@ bool put_in_units(Event& event, Timestamp now) {
     *time = *meant;
     changed = true;
   }
-  // A release restores the event's earlier due time, which may date from before the clock was set.
+  // The due time is corrected only if the application can have written it. A relay that releases an event restores its
+  // earlier due time, which may date from before the clock was set.
   const bool is_writers = !event.last_publish_time || (event.publish_status == Status::failed &&
                                                        is_plausible_wall_clock_time(*event.last_publish_time));
   const std::optional<Timestamp> due =
@@ -130,6 +139,8 @@ void write_times(Statements& statements, const Event& event) {
       .run();
 }
 
+// Corrects the waiting events that would be claimed too early (a future time in seconds or milliseconds) or never
+// (nanoseconds). Returns true if it has found none.
 bool put_due_times_in_units(Statements& statements, Timestamp now) {
   if (!is_plausible_wall_clock_time(now)) return false;
   const std::int64_t second = now.time_since_epoch() / std::chrono::seconds{1};

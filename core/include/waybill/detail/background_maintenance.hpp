@@ -23,8 +23,9 @@ void check_retention(const Retention& retention, IEventRepository& store);
 /// rules as they change.
 class BackgroundMaintenance {
  public:
-  /// `options` and `named` are what the process itself asks for, and `rules` are those that the store has at first.
-  /// With `draining`, nothing is done before drained(). Without a `connection` to share, it opens one. Throws as
+  /// `options` are what the process itself asks for, and `named` lists those of them that were given explicitly.
+  /// `rules` are the settings that the store has at first. With `draining`, which is for a run that ends when the
+  /// backlog is empty, nothing is done before drained(). Without a `connection` to share, it opens one. Throws as
   /// check_retention().
   BackgroundMaintenance(const MaintenanceOptions& options, Store store, const StoreTraits& traits, LogSink log,
                         bool draining = false, const StoreRules& rules = {}, std::vector<std::string> named = {},

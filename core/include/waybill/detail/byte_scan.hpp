@@ -14,16 +14,20 @@ namespace byte_scan {
 inline constexpr std::uint64_t kEachByte = 0x0101010101010101U;
 inline constexpr std::uint64_t kHighBits = kEachByte * 0x80;
 
-/// Has a high bit set if one of the bytes is below `bound`, which is at most 128.
+/// Returns a word in which some byte has its high bit set if, and only if, a byte of `eight` is below `bound`, which is
+/// at most 128. The subtraction wraps such a byte around, and `& ~eight` leaves out bytes whose high bit was set
+/// before. The other bits mean nothing.
 [[nodiscard]] constexpr std::uint64_t below(std::uint64_t eight, unsigned bound) noexcept {
   return (eight - kEachByte * bound) & ~eight;
 }
 
+/// Does the same for a byte that equals `byte`, which the XOR turns into 0.
 [[nodiscard]] constexpr std::uint64_t equal(std::uint64_t eight, unsigned byte) noexcept {
   return below(eight ^ kEachByte * byte, 1);
 }
 
-/// Returns whether `mark` sets a high bit for any eight bytes of the text. A short text is filled up with blanks.
+/// Returns whether `mark` sets a high bit for any eight bytes of the text. A short text is filled up with blanks. In a
+/// longer one the last word may overlap the one before it, so that no bytes are left over.
 template <class Mark>
 [[nodiscard]] bool marks_any(std::string_view text, Mark mark) noexcept {
   std::uint64_t eight = kEachByte * ' ';

@@ -1,6 +1,8 @@
 #pragma once
 // Objects for nlohmann's JSON types, written as a list of members. The library's own lists build three values for each
 // member, with code to destroy them in every caller; a member here only points at its value.
+//
+// For example: set_members(object, {{"id", id}, {"error", error, !error.empty()}});
 
 #include <initializer_list>
 #include <optional>

@@ -7,6 +7,9 @@
 // TABLE". Times are microseconds since 1970, except that TIME stands for RFC 3339.
 //
 // Each comment gives the format of the text, who writes it ("by ..."), and what happens if the note is lost ("Lost:").
+//
+// So "+ GROUP" on the prefix "partitions " stands for notes named `partitions GROUP`. `SENT.ID` is a Position: the time
+// at which an event was sent, and its id.
 
 #include <optional>
 #include <string>

@@ -28,7 +28,8 @@ struct RouteSample {
 
   void add(const RouteSample& later);
   [[nodiscard]] std::uint64_t delivered() const;
-  /// Returns seconds, right to an eighth and exact for the slowest delivery; nullopt when nothing was delivered.
+  /// Returns that percentile of the latency in seconds, or nullopt when nothing was delivered. It is accurate to an
+  /// eighth of its value, and exact for the slowest delivery.
   [[nodiscard]] std::optional<double> latency(unsigned percentile) const;
 };
 using RouteSamples = std::map<std::string, RouteSample>;  ///< The key is the route's pattern.

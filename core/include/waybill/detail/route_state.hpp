@@ -69,12 +69,12 @@ void add_route(RouteState route, std::vector<RouteState>& routes);
 struct RoutesWriter {
   std::uint64_t id{0};                                 ///< Its ListedRelay::id, or 0 when it is not listed.
   std::function<std::vector<std::uint64_t>()> others;  ///< Returns the relays whose routes are to stay.
-  bool leaves{false};                                  ///< The relay is ending, so what the others know goes first.
+  bool leaves{false};                                  ///< The relay is ending, so its routes are listed last.
 };
+/// Records the writer's routes in the store. Those of the relays that `writer.others` returns stay, and all others go.
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer);
 /// Returns the routes of the relay that wrote last and of all that ran at the same time, each pattern in its latest
-/// state.
-/// Returns nullopt when no relay has run on this store.
+/// state. Returns nullopt when no relay has run on this store.
 [[nodiscard]] std::optional<std::vector<RouteState>> saved_routes(IEventQueries& store);
 
 /// Counts the backlog of each route, in the routes' order. One more number at the end counts what no route takes.

@@ -36,6 +36,8 @@ namespace waybill::detail {
 template <class T>
 struct TypedEvent;
 
+/// Is only declared, for decltype. std::function deduces the signature of a handler, and this picks its first
+/// parameter.
 template <class Result, class First, class... Others>
 std::remove_cvref_t<First> first_parameter(const std::function<Result(First, Others...)>&);
 
@@ -58,7 +60,7 @@ using PayloadOf = typename Payload<T, Function>::Type;
 template <class Function, class... Arguments>
 concept HasResult = !std::is_void_v<std::invoke_result_t<Function&, Arguments...>>;
 
-/// A handler takes the struct, and if it wishes the whole event too.
+/// Holds if a handler of T returns a value. It may take the struct alone, or the struct and the whole event (`Whole`).
 template <class Function, class T, class Whole>
 concept TypedHasResult = HasResult<Function, T, const Whole&> ||
     (!std::is_invocable_v<Function&, T, const Whole&> && HasResult<Function, T>);

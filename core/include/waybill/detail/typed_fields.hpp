@@ -1,6 +1,9 @@
 #pragma once
 // What reading and writing a struct of waybill/typed.hpp have in common: the kinds of fields, and their paths.
 // nlohmann_json's own conversions name no field for a wrong type, and cut a number down to size in silence.
+//
+// For a struct T, the macros of typed.hpp declare a function `waybill_fields(Tag<T>)`. It returns a callable that takes
+// the struct and a visitor, and calls `visitor(name, member, has_default)` for each listed field.
 
 #include <chrono>
 #include <concepts>
@@ -42,7 +45,8 @@ struct Path {
   }
 };
 
-/// Finds what the macros have declared in the namespace of T, and not that of a base class.
+/// The argument by which argument-dependent lookup finds what the macros have declared in the namespace of T. Unlike a
+/// T, it does not convert to a base class, whose fields would otherwise be found for a derived struct.
 template <class T>
 struct Tag {};
 
@@ -53,7 +57,7 @@ template <class T>
 concept Optional = std::same_as<T, std::optional<typename T::value_type>>;
 template <class T>
 concept Map = std::same_as<typename T::key_type, std::string> && requires { typename T::mapped_type; };
-/// As in nlohmann_json, it is a list of pairs.
+/// A map with numbers as its keys. As in nlohmann_json, it is written as an array of [key, value] pairs.
 template <class T>
 concept NumberMap = std::is_arithmetic_v<typename T::key_type> && requires { typename T::mapped_type; };
 template <class T>
@@ -66,7 +70,8 @@ template <class T>
 concept HasToJson = std::is_constructible_v<Json, const T&>;
 template <class T>
 concept HasFromJson = requires(const Json& json) { json.get<T>(); };
-// A program's own conversion of these two goes first.
+// A std::chrono::duration, and a time point of the system clock. Neither concept holds if the program has its own JSON
+// conversion for the type, which is then used instead.
 template <class T>
 concept Length = std::same_as<T, std::chrono::duration<typename T::rep, typename T::period>> &&
                  !HasToJson<T> && !HasFromJson<T>;
@@ -75,7 +80,8 @@ concept Time = std::same_as<T, std::chrono::sys_time<typename T::duration>> && s
                !HasToJson<T> && !HasFromJson<T>;
 // clang-format on
 
-/// Stands for any member in the braces of a T. It can't stand for a base, so that one's members are counted instead.
+/// Converts to any type, so T has at least N members if `T{AnyMember<T>{}, ...}` compiles with N of them. It does not
+/// convert to a base class of T, so that the members of the base are counted one by one.
 template <class T>
 struct AnyMember {
   template <class Member>

@@ -1,5 +1,9 @@
 #pragma once
 // Reads a struct of waybill/typed.hpp from JSON.
+//
+// read() chooses by the field's type, with the concepts of typed_fields.hpp; `Length` is a std::chrono::duration. For a
+// `Struct`, waybill_fields() calls a visitor with each listed member. A value that does not fit makes Path::fail() or
+// Path::require() throw a Misfit, which names the field.
 
 #include <algorithm>
 #include <cmath>
@@ -36,7 +40,8 @@ template <std::floating_point T>
   }
 }
 
-/// Digits that the type has no room for are cut off.
+/// parse_time() keeps microseconds, so the seventh to ninth decimals are read from the text and added. Digits that the
+/// type has no room for are cut off.
 template <Time T>
 [[nodiscard]] T read_time(const Json& json, const Path& path) {
   using Unit = typename T::duration;

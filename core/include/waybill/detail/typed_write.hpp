@@ -1,8 +1,13 @@
 #pragma once
 // Writes a struct of waybill/typed.hpp as JSON text, and refuses what could not be read back.
 //
-// The text is that of nlohmann_json, with its sorted names, so that an event which is appended again is a duplicate.
-// But a Json holds every float as a double, and would write 21.3F as 21.299999237060547.
+// The text is the same as nlohmann_json would write, with its sorted names, so that an event which is appended again
+// counts as a duplicate. It is still built here and not by way of a Json value, because that holds every float as a
+// double, and would write 21.3F as 21.299999237060547.
+//
+// write() chooses by the field's type, with the concepts of typed_fields.hpp; `Length` is a std::chrono::duration. For
+// a `Struct`, waybill_fields() calls a visitor with each listed member. Path::fail() throws a Misfit that names the
+// field.
 
 #include <algorithm>
 #include <array>
@@ -27,6 +32,8 @@ namespace waybill::detail::typed {
   path.fail("has a text that is not UTF-8");
 }
 
+/// Writes the shortest text that reads back as this float. Where that saves nothing, or would not survive being read as
+/// a double, it writes the float's exact value as a double.
 [[nodiscard]] inline std::string write_float(float value, const Path& path) {
   std::array<char, 32> text{};
   char* const end = std::to_chars(text.data(), text.data() + text.size(), value).ptr;
