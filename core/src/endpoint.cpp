@@ -1,5 +1,9 @@
-// Endpoints, and the quota that keeps one claim within the limits that flow control has set for them. EndpointQuota
-// counts what a claim has taken against each limit, and uses the limit's address as the key of that count.
+// Endpoints, and the quota that keeps one claim within the limits that flow control has set for them. An endpoint is
+// one of a destination's addresses, as when its URL has a placeholder for the topic.
+//
+// A store calls EndpointQuota::allows() for each candidate event, and take() if it claims that event. allows()
+// remembers which limits apply, and take() counts the event against them. A limit's address serves as the key of its
+// count.
 
 #include "waybill/endpoint.hpp"
 
@@ -58,6 +62,7 @@ bool EndpointQuota::allows(std::string_view publish_channel, const std::optional
   const auto found = listed->most.find(endpoint_of(listed->fields, text_or_nothing(topic), event_type, routing_key));
   if (found == listed->most.end()) return true;
   const std::size_t& most = found->second;
+  // A limit of 1 is a probe. The probes of all endpoints have a common limit too, to leave room for healthy endpoints.
   if ((most == 1 && probes_claimed_ >= listed->probes) || claimed_count_by_limit_[&most] >= most) return false;
   last_allowed_limit_ = &most;
   return true;

@@ -1,6 +1,9 @@
-// The retention cleaner works in steps, each followed by a pause in which other writers get the database. No fixed step
-// size would suit both a small device and a busy server, so run_in_adaptive_steps() adapts the size to the time that a
-// step takes. A removal starts gently, and speeds up only if it turns out to have much to do.
+// Implements Janitor, the retention cleaner. A pass purges and archives old events (the two kinds of "removal"),
+// returns unused space, and updates the daily counts.
+//
+// It works in steps, each followed by a pause in which other writers get the database. No fixed step size would suit
+// both a small device and a busy server, so run_in_adaptive_steps() adapts the size to the time that a step takes. A
+// removal starts gently, and speeds up only if it turns out to have much to do.
 //
 // Cleaners with the same retention elect one of them through a lease in a metadata entry, which is called the turn. The
 // turn only avoids duplicate work. Nothing depends on it for safety.
@@ -27,9 +30,9 @@ constexpr Duration kMaxPauseBetweenSteps = std::chrono::seconds{1};
 
 /// How large steps may become, and how long the cleaner pauses after each.
 struct CleanupPace {
-  std::size_t most;
+  std::size_t most;  ///< The most events or pages in one step.
   Duration target_duration;
-  int pause_percent_of_step;  ///< The rest is this share of the step's duration.
+  int pause_percent_of_step;  ///< The pause, as a percentage of the step's duration.
 
   [[nodiscard]] Duration pause_after_step(Duration took) const {
     return std::clamp(took * pause_percent_of_step / 100, kMinPauseBetweenSteps, kMaxPauseBetweenSteps);
@@ -133,6 +136,7 @@ bool Janitor::is_anothers(const std::string& turn) {
 bool Janitor::hold_turn() {
   const Duration length = std::min(2 * options_.every + kClockTolerance, kMaxCleanerLeaseDuration);
   const Timestamp end = store_.now() + length;
+  // To save writes, the turn is renewed only when a quarter of it has passed.
   if (!own_lease_text_.empty() && std::chrono::abs(end - cleaner_lease_end(own_lease_text_)) < length / 4) return true;
   const std::string seen = notes::kUpkeep.with_name(lease_entry_name_).read(store_);
   std::string next = format_time(end) + " " + options_.owner;
@@ -145,6 +149,7 @@ bool Janitor::hold_turn() {
   return true;
 }
 
+// Pauses, and renews the turn. Returns false, and ends the pass, if the cleaner is to stop or has lost the turn.
 bool Janitor::go_on_after(Duration pause) {
   is_pass_ended_ = !pause_between_steps_(pause) || !hold_turn();
   return !is_pass_ended_;
@@ -167,6 +172,7 @@ void Janitor::remove(Removal removal, std::size_t& total) {
   if (!first_age) return;
   const Timestamp before = store_.now() - *first_age;
   if (store_maintenance_ != nullptr) {
+    // A read comes first, so that a pass with nothing to remove does not write the turn for it.
     if (!store_maintenance_->has_undated() && store_maintenance_->count_due(removal, before, 1) == 0) return;
     is_pass_ended_ = !hold_turn();
     if (is_pass_ended_) return;

@@ -2,6 +2,10 @@
 // senders may use the same one. Treating the second event as a duplicate would lose it. It gets a spare number instead,
 // which is derived from its own number and its sender, so that a repetition gets the same spare number and is still
 // recognized. The stored event that has a number is called its holder.
+//
+// A sender is known by the event's source and by its "origin", the name of the store that sent it first, which may be
+// unknown. A received event carries the origin in its remark (the "receipt", codec/envelope.hpp). An event without a
+// receipt is a local one, and keeps its number.
 
 #include "waybill/origin.hpp"
 
@@ -56,7 +60,8 @@ std::optional<std::string> without_format_headers(const std::optional<std::strin
   return members->empty() ? std::nullopt : std::optional{object_of(*members)};
 }
 
-/// Returns the headers with numbers and booleans as text, which is the form that all modes of CloudEvents share.
+/// Returns the headers with numbers and booleans as text, which is the form that all modes of CloudEvents share. The
+/// trace context is left out of it.
 std::string headers_as_texts(const std::optional<std::string>& headers) {
   JsonObjectWriter line{JsonObjectWriter::OnBadUtf8::strict, 256};
   if (const auto members = headers ? stored_members(*headers) : std::nullopt)
@@ -68,7 +73,8 @@ std::string headers_as_texts(const std::optional<std::string>& headers) {
   return std::move(line).finish();
 }
 
-/// A repeated event may come in another mode, or with more than was stored: relays without an origin send no headers.
+/// Returns whether the headers differ only in ways that a repetition of the same event may cause. It may come in
+/// another mode of CloudEvents, or with headers that the stored one lacks, since relays without an origin send none.
 bool has_equivalent_headers(const NewEvent& holder, const NewEvent& event) {
   if (origin_of(holder).empty() != origin_of(event).empty() && holder.create_time == event.create_time) return true;
   const std::string kept = holder.event_headers.value_or("");
@@ -103,7 +109,9 @@ class EventNumberAssigner {
     if (!receipt) return true;
     std::string number = number_for(event);
     const NewEvent* holder = stored_event_with_number(number);
+    // With the holder's own headers, the store sees a repetition as a duplicate and not as a conflict.
     if (holder != nullptr && has_equivalent_headers(*holder, event)) event.event_headers = holder->event_headers;
+    // A renumbered event keeps its first number in the receipt. A receipt that says nothing is removed.
     if (receipt->original_event_no.empty() && number != event.event_no)
       event.remark = received_from_remark({receipt->origin, event.event_no});
     else if (receipt->original_event_no.empty() && receipt->origin.empty())
@@ -133,6 +141,8 @@ class EventNumberAssigner {
     return found == stored_events_by_number_.end() ? nullptr : &found->second;
   }
 
+  /// Returns the event's spare number if that is already stored. Otherwise the event keeps its own number, unless
+  /// another sender holds it. It then gets a spare one: that from before its store had an origin, if that is stored.
   [[nodiscard]] std::string number_for(const NewEvent& event) const {
     const NewEvent* holder = stored_event_with_number(event.event_no);
     std::string spare = alternative_event_number(event, origin_of(event));
@@ -172,7 +182,8 @@ class DedupBySenderRepository final : public ForwardingRepository {
 
  private:
   // Numbers are looked up before the append, because an event that was renumbered only after a conflict would be stored
-  // behind the later ones of its aggregate.
+  // behind the later ones of its aggregate. Another process may take a number between the lookup and the append, so an
+  // event whose number seemed free but was not inserted goes through both again.
   std::vector<AppendResult> renumber_and_append(std::span<const NewEvent> events, int more_tries) {
     const EventNumberAssigner plan(*inner_, events);
     std::vector<NewEvent> placed(events.begin(), events.end());
@@ -182,6 +193,7 @@ class DedupBySenderRepository final : public ForwardingRepository {
     std::vector<NewEvent> again;
     std::vector<std::size_t> places;
     for (std::size_t at = 0; at < events.size(); ++at) {
+      // The result carries the new number in `difference`; see renumbered_as().
       if (results[at].status != AppendStatus::conflict && placed[at].event_no != events[at].event_no)
         results[at].difference = placed[at].event_no;
       if (is_final[at] || results[at].status == AppendStatus::inserted) continue;

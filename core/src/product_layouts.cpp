@@ -1,6 +1,10 @@
 // The built-in mappings ("layouts") for the outbox tables of Debezium, Spring Modulith, CAP and MassTransit. Each says
 // which column holds which field of an event, so that users need not write a mapping for such a table (see
 // docs/reference/existing-tables.md). A product has several layouts if its table comes in several variants.
+//
+// In a TableModel, `columns` maps a field of an event to a column of the product's table, `constants` gives fixed
+// values to fields and settings, and `paths` says where a field is within a JSON column. `filter` is an SQL condition
+// on the table `t`. The first layout of a product that fits the table is used, so the most specific one comes first.
 
 #include <array>
 #include <utility>
@@ -66,7 +70,8 @@ std::vector<TableModel> cap_layouts() {
                    {"retry_count", "Retries"},   {"next_retry_time", "ExpiresAt"}, {"create_time", "Added"}};
   model.paths = {
       {"event_payload", "$.Value"}, {"event_headers", "$.Headers"}, {"aggregate_id", "$.Headers.cap-kafka-key"}};
-  model.constants = {{"while_delayed", "pass"}};
+  model.constants = {{"while_delayed", "pass"}};  // Later events of the aggregate overtake a delayed one.
+  // The lists are for pending, in progress, retrying, succeeded, dead and cancelled. `true` says that they are texts.
   model.status = {{"Scheduled", "Delayed", "Queued"}, {}, {}, {"Succeeded"}, {"Failed"}, {}, true};
   return {model};
 }

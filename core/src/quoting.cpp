@@ -52,7 +52,8 @@ char upper_hex_digit(unsigned value) { return "0123456789ABCDEF"[value & 15U]; }
 
 bool is_plain_in_shell(char c) { return is_alnum(c) || std::string_view("_-+.,:/@").find(c) != std::string_view::npos; }
 
-/// The spelling uses printf because dash has no $'…'. Only final line feeds need that form, since $(…) drops them.
+/// Returns a shell word such as "$(printf -- 'a\011b')", in which all special bytes are octal escapes. It uses printf
+/// because dash has no $'…'. Only final line feeds need that form, since $(…) drops them.
 std::string quote_with_printf_escapes(std::string_view text) {
   const std::size_t end = text.find_last_not_of('\n') + 1;
   std::string word = "\"$(printf -- '";

@@ -83,14 +83,16 @@ struct UrlPieces {
     if (has_bad_port() || contains_text(scheme, "@")) return true;
     if (!contains_text(rest, "@")) return false;
     if (!is_web()) return may_hide_login_in_path();
-    // Web addresses often hold one: /@me, /users/a@b.
+    // Web addresses often have an @ in their path, as in /@me or /users/a@b. It counts only if the authority may be
+    // USER:PASSWORD instead of a host, and the @ comes before any further / or =.
     const bool is_surely_host = contains_text(host, ".") || host == "localhost" || host.starts_with('[');
     const bool follows_closely =
         contains_text(text_before_any_of(rest.substr(1), "/="), "@") && !rest.starts_with("/@");
     return (has_port || contains_text(login, ":")) && !is_surely_host && follows_closely;
   }
 
-  /// For a URL that is no web address, and has an @ behind its host.
+  /// Returns whether an @ in the path or query of a URL that is no web address may be the end of its login. That
+  /// happens when a password or token has an unescaped / or ?, so that its first part is taken for the host.
   [[nodiscard]] bool may_hide_login_in_path() const {
     // A list of whole URLs, as in `nats://TOKEN@a:1,nats://TOKEN@b:1`, seems to end its hosts at the second //.
     if (!login.empty()) return contains_text(login, ":") || (path.starts_with("//") && contains_text(path, "@"));
@@ -113,7 +115,9 @@ struct UrlPieces {
   bool has_port{false};
 };
 
-/// Tells tokens from names: a token mixes letters, digits and capitals, or goes on for long without a new word.
+/// Returns whether a text of 16 bytes or more looks like a token rather than a name. It does if one word in it is very
+/// long, or if it has more than three "jumps". A jump is a change between digits and letters, or a change of case that
+/// camelCase does not explain. So `orderPaidNotifications` has none, while `x7Kq9ZbT2mWp4RvA` has many.
 bool looks_random(std::string_view escaped) {
   constexpr std::size_t kShortest = 16;
   constexpr std::size_t kLongestWord = 19;
@@ -169,7 +173,9 @@ void add_login_secrets(const UrlPieces& url, StringViews& secrets) {
     secrets.push_back(password);
 }
 
-/// A key may start after any ? or &, but a value ends only at &, since either may be unescaped by mistake.
+/// Hides the values of options with secret names, such as `password`. A name may start after any ? or &, but a value
+/// ends only at &, since either may be unescaped by mistake. In a broker's URL, `key` and `routing_key` are those of
+/// the message, and no secrets.
 void add_secret_values(std::string_view text, StringViews& secrets) {
   constexpr std::string_view kMarks = "?&";
   for (std::size_t mark = text.find_first_of(kMarks); mark < text.size(); mark = text.find_first_of(kMarks, mark + 1)) {
@@ -185,7 +191,9 @@ void add_secret_values(std::string_view text, StringViews& secrets) {
   }
 }
 
-/// Hides the login of a URL in an option, such as a proxy. It may be escaped, lack a scheme, or hold an unescaped &.
+/// Hides the login of a URL in an option, such as a proxy. It may be escaped, lack a scheme, or hold an unescaped &. So
+/// the secret runs from `begin`, the first value that could start a login, to any later @ or %40, even in another
+/// option.
 void add_login_of_url_in_option(std::string_view query, StringViews& secrets) {
   const char* begin = nullptr;
   for (const std::string_view option : split_at_any_of(query, "&")) {
@@ -211,6 +219,8 @@ void add_credentials(const UrlPieces& url, StringViews& secrets) {
   add_secret_values(url.text, secrets);
 }
 
+/// Hides the segments of a web address's path that look like tokens, as webhook URLs often have them. The option
+/// `hide_path` turns that off, or hides the whole path.
 void add_secret_path(const UrlPieces& url, StringViews& secrets) {
   if (!url.is_web() || url.path.size() < 2) return;
   std::string_view hide_path = "auto";
@@ -223,7 +233,8 @@ void add_secret_path(const UrlPieces& url, StringViews& secrets) {
     if (looks_random(segment)) secrets.push_back(segment);
 }
 
-/// A name that looks random is a key by itself, as in `/hook?KEY`; its = may be padding.
+/// Hides the values of the options that are not known. If the name itself looks random, as in `/hook?KEY`, the whole
+/// option is hidden, since its = may be base64 padding.
 void add_unknown_options(std::string_view query, const std::function<bool(std::string_view)>& is_known,
                          StringViews& secrets) {
   for (const std::string_view option : split_at_any_of(query, "&")) {
@@ -244,6 +255,7 @@ void add_secrets_of_exec_arguments(std::string_view command, StringViews& secret
   }
 }
 
+/// The secrets must be views into `text`. Those that overlap or touch become one `***`.
 std::string replace_secrets_with_stars(std::string_view text, StringViews secrets) {
   std::sort(secrets.begin(), secrets.end(), [](std::string_view a, std::string_view b) { return a.data() < b.data(); });
   std::string shown;

@@ -57,7 +57,8 @@ struct ServedStore {
   std::string name{};
   std::shared_ptr<ITelemetry> telemetry{};  ///< The pointer may be empty.
   std::string advice{};                     ///< What an operator can do about dead events; warnings end with it.
-  /// RelayService::check() opens no store, and checks the addresses against these. A run asks the store.
+  /// The fields that are the same for all of the store's events. RelayService::check() opens no store, so it checks the
+  /// routes' addresses against these. A real run gets them from the store.
   FixedFields fixed_fields{};
 };
 
@@ -131,8 +132,8 @@ struct Connectors {
   std::function<std::string(const std::string& url, const StoreRules&)> url_by_rules{};
   /// Throws InvalidEvent if the URL gives that event no address, and opens nothing. It may be empty.
   std::function<void(const std::string& url, const Event&)> check_address{};
-  /// Returns the types that a URL's handlers take, which the preset `production` makes the route's `event_types`. It
-  /// may be empty.
+  /// Returns the event types for which the destination at a URL has handlers. Under the preset `production`, they
+  /// become the route's `event_types`. The function may be empty.
   std::function<std::set<std::string>(const std::string& url)> event_types_of{};
 };
 
@@ -202,8 +203,9 @@ class RelayService {
   /// ConfigError before start().
   ServiceReport wait();
 
-  /// Begins no further event, records those that end within the shutdown deadline, and gives the untried back. At the
-  /// deadline, requests and programs are ended; a handler that still runs keeps its lease. The call does not wait.
+  /// Begins no further delivery, records the outcomes that come within the shutdown deadline, and releases the claimed
+  /// events that were not tried. At the deadline, requests and programs are ended; a handler that still runs keeps its
+  /// lease. The call does not wait.
   void stop();
   /// As stop(), but deliveries under way get a moment only.
   void stop_now();

@@ -1,6 +1,6 @@
 #pragma once
-// The rules that a store keeps for all processes that open it, and the presets that set them. See
-// docs/concepts/rules.md.
+// The rules of a store: settings, such as the order or the retention, that are kept in the store itself and so apply to
+// all processes that open it. A preset is a named set of recommended rules. See docs/concepts/rules.md.
 
 #include <cstdint>
 #include <map>
@@ -44,7 +44,7 @@ using RuleValues = std::map<std::string, std::string, std::less<>>;
 
 struct Rule {
   enum class Origin {
-    url,      ///< The URL of an `init` without a preset had it. It never binds, because such URLs are older than rules.
+    url,      ///< It was an option in the URL of an `init` without a preset. Such a rule is never binding.
     preset,   ///< It is part of the store's preset.
     init,     ///< It was given to `init` together with a preset.
     command,  ///< change_rules() has set it, as `waybill rules` does.
@@ -81,9 +81,10 @@ class StoreRules {
   /// undone.
   [[nodiscard]] std::string resolve(std::string_view name, const std::string& asked, const LogSink& log) const;
 
-  /// Applies changes with the origin, time and author of `stamp`; `preset` goes first. Names and choices may have any
-  /// letter case, and `-` or `_`. Throws ConfigError for what is unknown, wrong or not for such a store. A preset
-  /// sets no retention where `store` has an existing table.
+  /// Applies the changes with the origin, time and author of `stamp`. A change of `preset` is applied first, so that
+  /// the others override its values. Names and choices may have any letter case, and `-` or `_`. Throws ConfigError for
+  /// what is unknown, wrong or not for such a store. A preset sets no retention if the events are in another program's
+  /// table (StoreTraits::has_existing_table).
   void change(const RuleValues& changes, const Rule& stamp, const StoreTraits& store);
 
   bool operator==(const StoreRules&) const = default;

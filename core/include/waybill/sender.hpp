@@ -26,8 +26,9 @@ class IWindow {
 
   /// Returns the earliest event of an aggregate that has nothing under way, or nullptr if none may begin now.
   [[nodiscard]] virtual BegunEvent* begin_next() = 0;
-  /// Returns the next event of the aggregate, or nullptr. `last` is the latest of it under way. This is for a sender
-  /// that keeps the order itself, so that no event arrives unless those before it have.
+  /// Begins the event that follows `last` in its aggregate while `last` is still in flight, or returns nullptr. `last`
+  /// must be the aggregate's latest event in flight. Only a sender that keeps the order itself may pipeline events in
+  /// this way: no event may arrive unless those before it have.
   [[nodiscard]] virtual BegunEvent* begin_follower(BegunEvent& last) = 0;
   /// Reports the outcome of a delivery. `unavailable` may also release the waiting events of its endpoint, or of the
   /// whole destination. `not_attempted` releases this event to the store, where it is due after Outcome::retry_after.
@@ -65,12 +66,14 @@ class ISender {
   virtual void wake() noexcept {}
   /// Forgets all that is under way, without ending it. It is called after advance() has thrown.
   virtual void abandon() noexcept {}
-  /// If any is set, the endpoints that these fields choose share the slots: one that is slow gets half of them at most.
+  /// Returns the fields of an event that choose its endpoint (endpoint.hpp), if several endpoints share the slots. A
+  /// slow endpoint then gets half of the slots at most, so that it can't hold up the others.
   [[nodiscard]] virtual EndpointFields shared_by() const { return {}; }
-  /// If true, and the relay keeps no order, events of one aggregate wait for each other only within one claim.
+  /// Returns whether events of one aggregate may be in flight together if they come from different claims. It has an
+  /// effect only if the relay keeps no order. Within one claim, they always wait for each other.
   [[nodiscard]] virtual bool overlaps_claims() const { return false; }
-  /// Returns after how long a delivery is given up. Unless that is 0, the relay begins fewer at once when they queue up
-  /// at the destination for half as long.
+  /// Returns the time after which the sender gives a delivery up, or 0. The relay lowers its concurrency when
+  /// deliveries queue up at the destination for half of that time. With 0 it does not look for such queueing.
   [[nodiscard]] virtual Duration timeout() const { return Duration{0}; }
   /// Asks the sender, before its first advance(), to leave all waiting to `poller`, which it creates if that is empty.
   /// If it returns true, advance() never blocks, and is called on the thread that polls. The sender then calls
@@ -81,8 +84,8 @@ class ISender {
   }
 };
 
-/// Implements ITransport::deliver() with a sender. `timeout` is how long one of its tries may take: none begins that
-/// the end of the budget would cut short, if the budget has room for a whole one.
+/// Implements ITransport::deliver() with a sender. `budget` is the time for the whole batch, and `timeout` the time for
+/// one delivery. If the budget has room for a whole timeout, no delivery begins once less than that is left.
 [[nodiscard]] std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> events, Duration budget,
                                                  Duration timeout);
 

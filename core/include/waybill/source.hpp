@@ -61,7 +61,8 @@ struct SourceContext {
 /// Opens a source. Throws ConfigError and StorageError.
 using Source = std::function<std::unique_ptr<IEventSource>(const SourceContext&)>;
 
-/// A Source that reads a table. A service refuses a route whose address needs a field that none of its events has.
+/// A Source that reads a table, with the fields that the table's mapping makes the same for all its events. From those,
+/// a service can refuse a route at the start if its URL has a placeholder for a field that no event has.
 struct MappedSource {
   Source open;
   FixedFields fixed_fields;

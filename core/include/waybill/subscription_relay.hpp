@@ -12,8 +12,9 @@
 namespace waybill {
 
 struct SubscriptionOptions {
-  /// These are the defaults of all subscriptions. `claim.owner` must be unique, and `stopwatch` must be set. With
-  /// `on_outcomes`, which asks for a step, later steps record and refill a delivery while it runs.
+  /// The defaults of all subscriptions. `claim.owner` must be unique, and `stopwatch` must be set. If `on_outcomes` is
+  /// set, a running task of Step::deliveries calls it to ask for a step. That step records the outcomes so far, and
+  /// gives the task more events.
   RelayOptions relay{};
   RetryPolicy retry{};
   /// These come from the relay's configuration. They are stored without their secrets, and begin at the given start.
@@ -33,8 +34,9 @@ struct SubscriptionOptions {
 class SubscriptionRelay {
  public:
   struct Step {
-    /// Run each once, on any thread. It does not throw, and a later step records its outcome. With `on_outcomes`, one
-    /// of them serves all webhooks, also those of later steps, until none has anything under way.
+    /// The tasks that send the claimed events. The caller must run each once, on any thread. A task does not throw, and
+    /// a later step records its outcomes. With RelayOptions::on_outcomes, one task serves all webhooks, also those of
+    /// later steps, until none has anything under way.
     std::vector<std::function<void()>> deliveries{};
     StepResult result{};
     /// As `result.next_due`, but without the scans for overlooked events, which an idle relay may put off.
@@ -50,7 +52,7 @@ class SubscriptionRelay {
 
   /// Stores the configured subscriptions and opens them. Throws StorageError, ConfigError and what `open` throws.
   void open();
-  /// Hands out at most `room` deliveries. On a StorageError all outcomes are kept for the next step.
+  /// Makes one step, and returns at most `room` tasks. On a StorageError all outcomes are kept for the next step.
   [[nodiscard]] Step step(std::size_t room);
   /// Records outcomes and claims nothing.
   StepResult finish();
@@ -58,7 +60,8 @@ class SubscriptionRelay {
   void request_stop() noexcept;
   /// As request_stop(), and asks their transports to end what they have begun.
   void interrupt() noexcept;
-  /// Starts a full scan for overlooked events. The next steps report `more` until it is done. Use it to drain.
+  /// Starts a full scan for events that the fan-out has overlooked, such as those of a transaction that committed after
+  /// events with higher ids. The next steps report `more` until it is done. Use it to drain.
   void look_everywhere();
 
   /// Returns how many subscriptions have deliveries that were handed out and are not recorded yet.

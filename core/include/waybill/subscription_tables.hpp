@@ -131,7 +131,7 @@ class ISubscriptionTables {
   [[nodiscard]] virtual std::vector<Event> events(const EventFilter& filter, const Page& page) = 0;
   /// Returns the ids of events, including those that are marked as deleted.
   [[nodiscard]] virtual Ids event_ids(const Walk& walk) = 0;
-  /// Returns those of the same ids from `first` to `last` that have no mark.
+  /// Works like event_ids(), but returns only the ids from `first` to `last` that have no mark.
   [[nodiscard]] virtual Ids unmarked(Id first, Id last, std::size_t limit) = 0;
 
   // The defaults of the next four methods suit a store whose ids rise in the order of commits and are never reused.
@@ -196,7 +196,8 @@ class ISubscriptionTables {
   virtual void erase_held(Id subscription, IdList events) = 0;
   /// Makes every delivery that is behind another due at `now`.
   virtual void free_held(Id subscription, Timestamp now) = 0;
-  /// Restarts at `now` the waits that began after `ahead`, as when the clock was set back. Returns how many.
+  /// Finds the deliveries whose wait began after `ahead`, which happens when the clock is set back, and lets those
+  /// waits begin again at `now`. Returns how many there were.
   virtual std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) = 0;
 
   // These keep a subscription's history of attempts. The defaults suit a store that keeps none.

@@ -35,6 +35,11 @@
   WAYBILL_EVENT(Type, event_type, __VA_ARGS__)
 
 /// Lists the fields of a struct that is only a part of events.
+///
+/// It defines waybill_fields(), which the reader and the writer find by argument-dependent lookup. That returns a
+/// lambda which calls `visit(name, member, may_be_missing)` for each field. `waybill_check` makes the compiler warn if
+/// the struct has more members than are listed. The local class only serves to place that warning in the program's own
+/// code (see detail::typed::MemberCheck).
 #define WAYBILL_FIELDS(Type, ...)                                                                                \
   [[maybe_unused]] constexpr auto waybill_fields(::waybill::detail::typed::Tag<Type>) {                          \
     struct WaybillLocal {                                                                                        \
@@ -53,7 +58,11 @@
 /// In a list of fields: this member is left out of events on purpose, so the compiler need not warn of it.
 #define WAYBILL_OMITTED(name) (static_cast<void>(waybill_struct.name))
 
-// A field in parentheses is a statement already. Only such a one calls the probe, which moves the second argument.
+// Turns one entry of a list of fields into a statement. A plain name must be wrapped in WAYBILL_DETAIL_REQUIRED, while
+// WAYBILL_DEFAULTED and WAYBILL_OMITTED have already expanded to an expression in parentheses. To tell the two apart,
+// the entry is put after the function-like macro PROBE, which expands only if parentheses follow:
+//   name    ->  SECOND(PROBE name, REQUIRED, ~)(name)  ->  REQUIRED(name)
+//   (expr)  ->  SECOND(~, , REQUIRED, ~)((expr))       ->  ((expr))
 #define WAYBILL_DETAIL_FIELD(field) WAYBILL_DETAIL_PICK(WAYBILL_DETAIL_PROBE field, WAYBILL_DETAIL_REQUIRED, ~)(field);
 #define WAYBILL_DETAIL_PROBE(...) ~,
 #define WAYBILL_DETAIL_PICK(...) WAYBILL_DETAIL_SECOND(__VA_ARGS__)
@@ -126,6 +135,8 @@ std::string append_event(Outbox&& outbox, OrderingKey about, const T& payload) {
   return event.event_no;
 }
 
+/// Reads a T from an event and calls handlers with it. Headers that take typed handlers know only the declaration in
+/// detail/typed_event.hpp, so that they need not include nlohmann_json.
 template <class T>
 struct detail::TypedEvent {
   static_assert(EventStruct<T>, "write WAYBILL_EVENT after the struct, in its namespace");
@@ -141,6 +152,7 @@ struct detail::TypedEvent {
     return found != json.end() && *found == type();
   }
 
+  /// Calls a handler with the struct, and with the whole event too if it has a second parameter.
   template <class Function, class Whole>
   static void call(Function& function, T payload, const Whole& event) {
     if constexpr (std::is_invocable_v<Function&, T, const Whole&>)

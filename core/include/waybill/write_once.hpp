@@ -2,6 +2,11 @@
 // Write-once delivery: a new event is read without a claim, and its row is written once, from pending to succeeded
 // (docs/concepts/write-once.md). ServiceOptions::write_once turns it on; WriteOnce is for those who run a Relay
 // themselves.
+//
+// Without claims, two other things keep relays apart and record their progress. The aggregates are divided into
+// "partitions", and a relay reads only the events of the partitions that it has leased. During a burst, it lists the
+// delivered events in a "delivery record" in the store's metadata, and updates their rows later. Until then such an
+// event is "unwritten": it has arrived, but its row still says pending.
 
 #include <chrono>
 #include <cstdint>

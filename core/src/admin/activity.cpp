@@ -17,6 +17,7 @@ constexpr std::size_t kMaxAttemptsListed = 20;
 
 using AttemptsWithIds = std::vector<subscribed::AttemptWithId>;
 
+/// Returns the route's recent failed attempts, each with the id of its event. Routes record no successful attempts.
 AttemptsWithIds attempts_at_route(IEventRepository& store, const std::string& pattern) {
   using Result = DeliveryAttempt::Result;
   AttemptsWithIds attempts;
@@ -41,8 +42,10 @@ AttemptsWithIds attempts_at_subscription([[maybe_unused]] IEventRepository& stor
   return attempts;
 }
 
-/// Returns the number of deliveries in the last minute. A busy subscription's history covers less than a minute, and
-/// the count is then extrapolated.
+/// Returns the number of deliveries in the last minute. `attempts` has the newest first, and each is one line of the
+/// subscription's history, which stands for the events of one batch. The history is a ring of pages
+/// (subscriptions/history.hpp), so that of a busy subscription covers less than a minute. If the ring seems to be full,
+/// the count is extrapolated from `reach`, the time that it does cover.
 std::uint64_t deliveries_per_minute(const AttemptsWithIds& attempts, Timestamp now) {
   constexpr Duration kMinute = std::chrono::minutes{1};
   constexpr std::size_t kLinesOfFullRing = subscribed::kHistoryPagesPerRing;  // A page holds one line at least.
@@ -85,6 +88,7 @@ DestinationActivity read_activity(IEventRepository& store, const DestinationHeal
   AttemptsWithIds attempts =
       destination.is_subscription ? attempts_at_subscription(store, key) : attempts_at_route(store, key);
   DestinationActivity activity{.causes = commonest_causes(attempts)};
+  // A route's figure comes from its time series. The first of the last two steps is the last whole minute.
   activity.delivered_per_minute = destination.is_subscription
                                       ? deliveries_per_minute(attempts, store.now())
                                       : read_history(store, store.now(), kByMinute, 2).front()[key].delivered();

@@ -1,6 +1,9 @@
 // Reduces a failure's reason to its cause, so that failures which differ only in ids and times can be grouped. Each
-// word that seems to vary from event to event becomes a star: `HTTP 404: no order 1234567` gives `HTTP 404: no order
-// *`. Numbers that follow a word such as `HTTP` or `errno` are error codes, and are kept.
+// word that seems to vary from event to event becomes a star:
+//
+//   HTTP 404: no order 1234567  ->  HTTP 404: no order *
+//
+// Numbers that follow a word such as `HTTP` or `errno` are error codes, and are kept.
 
 #include <algorithm>
 #include <array>
@@ -51,7 +54,9 @@ bool ends_in_id_label(std::string_view before) {
   return key.ends_with("Id") || (key.ends_with("id") && (key.size() == 2 || !is_alnum(key[key.size() - 3])));
 }
 
-/// Recognizes a random token that happens to have no digit.
+/// Recognizes a random token that happens to have no digit. After any prefix such as `cus_`, it either consists of
+/// hexadecimal letters, or has mixed case with at least a third of capitals. The name of an exception class is no
+/// token.
 bool looks_like_random_token(std::string_view word) {
   word.remove_prefix(word.find_last_of("-_") + 1);
   if (word.size() < kMinRandomTokenLength) return false;
@@ -80,8 +85,8 @@ bool varies_between_events(const EventSummary& event, std::size_t at, std::strin
          ends_in_id_label(before);
 }
 
-/// Appends a star, unless only separators follow the previous one. So one star stands for all of `Fri, 25 Dec 2026
-/// 10:52:59`, or for a list of any length.
+/// Appends a star, unless only separators follow the previous one. So one star stands for a list of any length, or for
+/// all of `Fri, 25 Dec 2026 10:52:59`.
 void append_wildcard(std::string& text) {
   const std::size_t last = text.find_last_not_of(" ,:/-");
   if (last != std::string::npos && text[last] == '*')

@@ -1,6 +1,9 @@
 // Counts a store's events for statistics and health, and finds how long its backlog has waited. The store's own figures
 // need two corrections: an event that is scheduled for later has not been waiting yet, and an event that a write-once
 // relay has delivered may still have a pending row.
+//
+// A write-once relay lists such "unwritten" events in delivery records, and updates their rows later. The "sample" is
+// the front of the backlog, as IEventQueries::sample_backlog() returns it, in the order of the ids.
 
 #include <algorithm>
 #include <map>
@@ -21,7 +24,9 @@ namespace {
 
 /// Returns since when the oldest of some events has waited. `sample` has the first of those events. `counted` is the
 /// store's own answer, which is the create_time of the smallest id, or empty if that event was delivered during the
-/// count.
+/// count. That answer alone can mislead: a scheduled event waits only from its due time, and an event with a larger id
+/// may be older. So the result is the earliest start of a wait in the sample, or `counted` if that is earlier and can't
+/// be the time of a scheduled event.
 std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, const std::vector<Event>& sample,
                                               Timestamp now) {
   if (sample.empty()) return counted;
@@ -34,6 +39,7 @@ std::optional<Timestamp> oldest_waiting_since(std::optional<Timestamp> counted, 
                      std::pair(b.next_retry_time.has_value(), b.create_time);
             })->create_time;
   Duration moved = counted && *counted > first && first > Timestamp{} ? *counted - first : Duration{0};
+  // Time zones differ by multiples of 15 minutes, so any other difference is not such a shift.
   if (moved % std::chrono::minutes{15} != Duration{0}) moved = {};
   // The smallest id may lie beyond the sample. Its time counts unless it may be that of a scheduled event.
   const auto is_timed = [](const Event& one) { return one.publish_status == Status::pending && one.next_retry_time; };
@@ -57,12 +63,14 @@ std::optional<Timestamp> oldest_wait_after_delivery_records(
   const auto [first, last] = std::minmax_element(records.begin(), records.end(),
                                                  [](const auto& a, const auto& b) { return a.first.id < b.first.id; });
   if (!store.query(unfinished_events(), {1, true, first->first.id, false}).empty()) return std::nullopt;
+  // The query starts after the last record's first event. So it returns the record's other events, and then one more.
   const auto count = static_cast<std::size_t>(last->events);
   const std::vector<Event> events = store.query(unfinished_events(), {count, false, last->first.id, false});
   if (events.empty() || events.size() < count) return std::nullopt;
   return waiting_since(events.back());
 }
 
+/// Takes the unwritten events out of the backlog's size and age, and sets `counts.unwritten` to their number.
 void subtract_recorded_deliveries(IEventRepository& store, const std::vector<write_once::DeliveryRecordName>& records,
                                   StoreCounts& counts) {
   Backlog& backlog = counts.backlog;
@@ -166,6 +174,8 @@ StoreCounts count_unfinished(IEventRepository& store) {
   return counts;
 }
 
+// Reads the subscriptions and their health again, but keeps the backlog figures of the last count, which are costly. A
+// subscription with another creation time is a new one of the same name, and inherits no figures.
 void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unused]] StoreCounts& counts) {
   if constexpr (kWithSubscriptions) {
     std::vector<SubscriptionStats> renewed;
@@ -191,6 +201,8 @@ void renew_subscriptions([[maybe_unused]] IEventRepository& store, [[maybe_unuse
   }
 }
 
+// Returns the backlog of each route, and last that of no route. `by_channel` includes the unwritten events, and their
+// routes are not known. So each route's figure is only capped at the corrected total of all routes.
 std::vector<std::uint64_t> backlog_by_route(const StoreCounts& counts, const RouteFilter& routes) {
   std::vector<std::uint64_t> backlog = count_by_route(counts.by_channel, routes);
   const std::uint64_t rows = std::accumulate(backlog.begin(), backlog.end() - 1, std::uint64_t{0});

@@ -20,8 +20,9 @@ struct ErrorAdvice {
   std::string_view text;
 };
 
-/// The first entry that fits is used. The constants are Waybill's own words. The literals are those of protocols,
-/// libraries and servers, of which only the text is stored.
+/// The first entry that fits is used. The store keeps only an error's text, so errors are recognized by their words.
+/// The named constants (error_marks.hpp) are phrases of Waybill's own messages, and the literals are phrases of
+/// protocols, libraries and servers.
 constexpr auto kErrorAdvice = std::to_array<ErrorAdvice>({
     {{kTheHandler, kAllHandlersHang, kHandlerServiceUnresponsive}, "see the log of the service that has the handlers"},
     {{kNoHandlerFor}, "give the service a handler for that type, or for * to ignore all other types"},
@@ -141,7 +142,8 @@ class AdviceWriter {
     return destination_.is_subscription ? quoted_command_line("subscriptions", "resume " + destination_key_)
                                         : quoted_command_line("resume", destination_key_);
   }
-  /// A delivery that has not failed waits for its event's own time.
+  /// Returns the command that makes the problem's event due now: `send` if it is scheduled for later, and `retry` if it
+  /// has failed. A delivery that has not failed waits for its event's own due time, so `send` names no subscription.
   [[nodiscard]] std::string send_now_command() const {
     const bool is_scheduled = problem_.reason.empty() && (problem_.until || problem_.kind == Problem::Kind::not_due);
     return is_scheduled ? quoted_command_line("send", shell_operand(problem_.event_no))

@@ -68,6 +68,7 @@ class EventExplainer {
     return is_dead(event_);
   }
 
+  /// Adds the destination's outage or pause. Trouble at endpoints to which this event does not go is left out.
   void explain_outage() {
     if (!destination_) return;
     DestinationHealth own = *destination_;
@@ -127,11 +128,14 @@ void explain_for_route(StoreInspector& inspector, const Event& event, std::vecto
   } else if (!inspector.routes().empty()) {
     explainer.add(Problem::Kind::no_route, "no route takes " + explainer.channel_and_topic());
   }
+  // An event that none of the known routes takes has been explained above, and lacks a route rather than a relay.
   const bool has_relay = route != nullptr ? inspector.has_relay(route) : !inspector.routes().empty();
   if (!has_relay && !inspector.do_unlisted_relays_deliver()) explainer.explain_missing_relay();
   explainer.finish(explanations);
 }
 
+/// Explains one unfinished delivery. The copy of the event gets the delivery's status, attempts and due time, so that
+/// EventExplainer can treat it like an event on a route.
 void explain_for_subscription(StoreInspector& inspector, Event event, const Delivery& delivery,
                               subscribed::SubscriptionHealth condition, bool has_relay,
                               std::vector<Explanation>& explanations) {
@@ -178,6 +182,7 @@ std::vector<Explanation> explain_event(IEventRepository& store, const Event& eve
     if (deliveries.empty()) return explanations;
     Event bare = event;  // It is copied for each delivery.
     bare.event_payload = {};
+    // With nullptr, has_relay() asks for a relay that serves subscriptions.
     const bool has_relay = inspector.has_relay(nullptr) || inspector.do_unlisted_relays_deliver();
     for (const subscribed::SubscriptionHealth& condition : subscribed::inspect_subscriptions(store, &event))
       if (const auto its = deliveries.find(condition.stats.subscription.name); its != deliveries.end())

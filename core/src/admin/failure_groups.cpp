@@ -134,6 +134,9 @@ GroupBy GroupBy::parse(std::string_view text) {
   return by;
 }
 
+// Scans the failed events of the routes and of each subscription. `result.others` first counts all that match, and the
+// listed groups are subtracted at the end. If small groups had to be dropped, the remaining counts are too low, and a
+// second scan counts the surviving groups exactly.
 FailureGroups group_failures(IEventRepository& store, Search search, GroupBy by, std::size_t limit) {
   search.keep_only({Status::failed});
   std::vector<std::string> sources = admin::failing_subscriptions(store, search);

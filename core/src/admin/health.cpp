@@ -1,4 +1,7 @@
-// Builds a store's health report from its counts and from what relays have recorded in it.
+// Builds a store's health report from its counts and from what relays have recorded in it. read_health(), near the end,
+// lists the routes and subscriptions (the "destinations"), and then runs one check after another. A check adds to
+// `problems` if it finds a fault, and to `waits` if events wait for a harmless reason. The "sample" is the front of the
+// backlog, which StoreInspector (holdups.hpp) reads once for all checks.
 
 #include "waybill/health.hpp"
 
@@ -35,10 +38,12 @@ bool has_due_events(admin::StoreInspector& inspector) {
   });
 }
 
-/// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them.
+/// Gives the status `no_relay` to the destinations that nobody serves, and adds up what waits for them. If anything
+/// waits, it adds one problem for all of them. Not every relay is in the store's list of relays, so a destination also
+/// counts as served if leases or recent deliveries show that an unlisted one is at work.
 void mark_destinations_without_relay(admin::StoreInspector& inspector, const StoreCounts& counts, StoreHealth& health) {
   const std::vector<ListedRelay>& relays = inspector.relays();
-  const bool serves_subscriptions = inspector.has_relay(nullptr);
+  const bool serves_subscriptions = inspector.has_relay(nullptr);  // nullptr stands for the subscriptions.
   const auto is_unserved = [&](const RouteState& route) { return !inspector.has_relay(&route); };
   const bool has_none = std::none_of(relays.begin(), relays.end(), std::mem_fn(&ListedRelay::delivers)) &&
                         std::all_of(inspector.routes().begin(), inspector.routes().end(), is_unserved);
@@ -54,6 +59,8 @@ void mark_destinations_without_relay(admin::StoreInspector& inspector, const Sto
   for (std::size_t at = 0; at < health.routes.size(); ++at)
     if (is_unserved(inspector.routes()[at])) problem.events += mark(health.routes[at]);
   problem.is_sampled = counts.is_sampled && !has_none;
+  // Without any relay, the whole backlog waits. Otherwise the routes' figures may include events that a write-once
+  // relay has delivered but not yet written, so their sum is capped.
   if (has_none || (counts.unwritten > 0 && problem.events > counts.backlog.depth()))
     problem.events = counts.backlog.depth();
   if (problem.events > 0 && !has_due_events(inspector)) problem.events = 0;
@@ -243,6 +250,7 @@ Problem problem_of(const SourceState& source, Timestamp now) {
   return problem;
 }
 
+// Returns `overdue` for each destination whose backlog has waited for `age`, unless another problem says why.
 std::vector<Problem> overdue_problems(const StoreHealth& health, Duration age, Timestamp now) {
   std::vector<Problem> problems;
   std::set<std::pair<bool, std::string_view>> explained;

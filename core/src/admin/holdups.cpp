@@ -96,7 +96,8 @@ bool StoreInspector::has_relay(const RouteState* route) const {
   return is_route_lock_held(store_.store_traits(), route == nullptr ? "" : route->pattern.to_string());
 }
 
-// A worker's name is its relay's with a suffix, or else one that unique_owner() has made in the same process.
+// Returns the listed relay to which a lease's owner belongs, or nullptr. A worker is named `RELAY/NUMBER`, or has a
+// name `HOST:PID:RANDOM` from unique_owner(), which then matches its relay's name up to the last colon.
 const ListedRelay* StoreInspector::relay_of_lease_owner(const std::string& owner) const {
   const ListedRelay* found = nullptr;
   for (const ListedRelay& relay : relays_) {
@@ -211,12 +212,13 @@ std::optional<Problem> StoreInspector::stale_lease_problem_of(
   return problem;
 }
 
+// Returns whether an unfinished event can't be claimed now, because it is dead or not yet due.
 bool StoreInspector::is_blocker(const Event& predecessor) const {
   return predecessor.publish_status != Status::in_progress && !is_claimable(predecessor, now_);
 }
 
-// Rows that a write-once relay has delivered still say pending, so the first predecessor need not be the one in the
-// way.
+// Returns the first earlier event of the aggregate that is dead or not yet due, or else the first unfinished one. That
+// need not be the one in the way, because rows that a write-once relay has delivered still say pending.
 std::optional<Event> StoreInspector::predecessor_of(const Event& event, const RouteState& route) {
   if (route.ordering == Ordering::none) return std::nullopt;
   EventFilter filter = unfinished_events();
@@ -273,7 +275,7 @@ std::vector<Event> StoreInspector::read_blocking_dead_events(bool& may_lack_some
   return dead;
 }
 
-// The sample of an existing table is the front of its whole backlog, whatever the statuses there.
+// Reads some events that wait for a retry, if the sample has none. That of an adopted table may hold only new events.
 std::vector<Event> StoreInspector::retrying_events_beyond_sample() {
   const auto is_failed = [](const Event& one) { return one.publish_status == Status::failed; };
   if (std::any_of(sample().begin(), sample().end(), is_failed)) return {};
@@ -296,6 +298,10 @@ std::vector<Event> StoreInspector::events_blocked_behind(const Event& head) {
   return events;
 }
 
+// Walks the sample in the order of the ids, and notes for each aggregate its "head": a dead event, or one that is not
+// yet due. Each later event of the aggregate that could be claimed counts as blocked, if its route keeps order. An
+// event without a head may instead be held up by a stale lease on itself or on its partition. If the sample is full, a
+// second pass queries the events behind those failed heads for which the first pass has counted none.
 void StoreInspector::add_blockage_problems(std::span<const DestinationHealth> destinations,
                                            std::vector<Problem>& problems) {
   struct Aggregate {
@@ -384,7 +390,8 @@ DestinationHealth destination_of(RouteState route, std::uint64_t backlog) {
   return with_derived_status(std::move(one));
 }
 
-// A destination that Waybill has paused for being down counts as down, so that `pause_after` silences no check.
+// The branches are, in order: failing, paused by Waybill for `pause_after`, paused by an operator, and down at some
+// endpoints only. Waybill's own pause counts as down, so that `pause_after` silences no check.
 std::optional<Problem> outage_problem_of(const DestinationHealth& one, Timestamp now) {
   const DestinationState& state = one.state;
   const bool is_reached = !one.paused && !state.down_since && state.endpoints.empty();
@@ -432,7 +439,7 @@ std::optional<Explanation> explain_rate_limit(const DestinationHealth& one, bool
     rate.detail += ", so its backlog needs " + format_age(std::chrono::seconds{std::llround(seconds)}) + " or more";
   return rate;
 } catch (const ConfigError&) {
-  return std::nullopt;  // A later release has recorded the rate.
+  return std::nullopt;  // A later release has recorded the rate in a syntax that this one can't read.
 }
 
 Problem unroutable_problem(std::uint64_t events, const std::vector<ChannelBacklog>& backlog, const RouteFilter& routes,

@@ -67,6 +67,7 @@ class StoreInspector {
   [[nodiscard]] const ListedRelay* relay_of_lease_owner(const std::string& owner) const;
   [[nodiscard]] bool is_lease_abandoned(const ListedRelay* holder, const Lease& lease) const;
   [[nodiscard]] bool delivery_implies_unlisted_relay(std::optional<Timestamp> delivered, Timestamp waits_since) const;
+  /// Returns whether an unfinished event is dead or not yet due, so that the events behind it can't expect to go soon.
   [[nodiscard]] bool is_blocker(const Event& predecessor) const;
   /// Returns the first dead events, if any route makes events wait for a dead one. Sets `may_lack_some` if there may be
   /// more.

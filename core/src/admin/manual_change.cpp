@@ -1,4 +1,7 @@
-// Retries, cancels, sends and replays events that an operator has chosen by number or by a search.
+// Retries, cancels, sends and replays events that an operator has chosen by number or by a search. A "delivery" is one
+// event on its way to one subscription, with a state of its own. ManualChange changes either events or the deliveries
+// of one subscription, and change_with_deliveries() combines both. A cancel is "too late" if a relay has already taken
+// the event without changing its row, as subscriptions and write-once relays do. That is reported as a refusal.
 
 #include <algorithm>
 #include <set>
@@ -44,12 +47,13 @@ class ManualChange {
     if (request_.batch == 0) throw ConfigError("a batch must have at least one event");
     if (!request_.dry_run && !is_one_of_many_subscriptions_ &&
         (!subscription_.empty() || !request_.search.tests.empty() || change_ == Change::send)) {
+      // The change may go by lists of ids. A custom store that ignored them would change other events too.
       EventFilter none;
       none.ids.emplace();
       if (!store_.query(none, {1, false, {}, false}).empty())
         throw ConfigError("this store ignores EventFilter::ids, so it can't change events by pattern");
       none.statuses = {Status::failed};
-      // Even a change of no event takes in what is new: rows of an existing table may only then get their ids.
+      // Even a change of no event makes the store take in new rows. Those of an adopted table only then get their ids.
       (void)change(none, 1);
     }
     for (const std::string& number : request_.numbers)
@@ -160,8 +164,8 @@ class ManualChange {
     return std::string{to_string(event.publish_status)};
   }
 
-  /// Their route would only finish such events once more, so they are queued for the subscriptions that had them.
-  /// Counts and returns those that any subscription will get.
+  /// Sends events again that the route `subscriptions:` has finished. That route sends nothing, so they are queued for
+  /// the subscriptions that had them. Counts and returns the ids of those that any subscription will get.
   std::set<std::int64_t> requeue_for_subscriptions([[maybe_unused]] std::span<const Event> events) {
     std::set<std::int64_t> queued;
     if constexpr (kWithSubscriptions) {
@@ -246,10 +250,11 @@ class ManualChange {
       if (std::erase(*filter.ids, event.id) != 0) result_.refused.emplace_back(event.event_no, kUnreadableRefusal);
   }
 
+  // A "plain" search is left to the store, which changes batches until no event matches. Any other first finds the ids
+  // page by page. That includes `send`, because an event that was sent still matches, and must be visited only once.
   void apply_by_search(Search search) {
     search.keep_only(changeable_statuses());
     const bool has_wrappers = !unreadable_message_events(search.filter, 1).empty();
-    // An event that was sent still matches, so each is visited once by its id.
     const bool is_plain =
         !request_.dry_run && search.tests.empty() && subscription_.empty() && change_ != Change::send && !has_wrappers;
     const std::size_t limit = is_plain && !request_.limit ? max_affected_events() : request_.limit.value_or(SIZE_MAX);
@@ -333,11 +338,12 @@ class DeliveryChange {
   }
 
  private:
+  // Returns whether the change applies to the delivery: a retry to failed ones, and a cancel to unfinished ones.
   [[nodiscard]] bool is_selected(const Event& event, const SubscriptionDeliveries::DeliverySummary& delivery) const {
     using State = Delivery::State;
     if (delivery.state == State::retrying || delivery.state == State::dead) return true;
     if (!is_cancel_ || (delivery.state != State::waiting && delivery.state != State::behind)) return false;
-    // The others are cancelled together with their event, and come back with it.
+    // An untried delivery of an untried event is cancelled together with the event, and comes back if that is restored.
     return delivery.has_begun || event.publish_status != Status::pending || event.retry_count > 0;
   }
 
@@ -350,7 +356,8 @@ class DeliveryChange {
       for (; next != events_.end() && some.size() < kEventsAtOnce; ++next) some.push_back(next->second);
       for (const auto& [id, deliveries] : access_.deliveries_of(some)) {
         const Event& event = events_.at(id);
-        // Whoever cancels an event that has failed gives up on its route, and one in progress is not cancelled at all.
+        // Whoever cancels an event that has failed gives up on its route, and an event in progress is not cancelled at
+        // all. So the deliveries of such events are changed only if the request asks for them.
         const bool is_about_route =
             event.publish_status == Status::in_progress || (event.retry_count > 0 && !is_final(event.publish_status));
         for (const SubscriptionDeliveries::DeliverySummary& one : deliveries) {

@@ -22,7 +22,7 @@ namespace {
 
 using Input = SearchTerm::Input;
 
-// This keeps each request, and its snapshot, short.
+// These bounds keep each request short, and with it the database snapshot that it holds.
 constexpr std::size_t kMaxEventsSearched = 1'000'000;
 constexpr std::size_t kMaxPayloadsSearched = 10'000;
 constexpr std::size_t kMaxPayloadBytesSearched = std::size_t{64} << 20U;
@@ -101,7 +101,8 @@ void add_any_field_pattern(const Input& in) {
   });
 }
 
-/// Both parts of TYPE/ID may hold slashes, so the type is the shortest one with which the store has such an event.
+/// Reads TYPE or TYPE/ID. Both parts may hold slashes, so it tries to split at each slash in turn, and last not at all,
+/// until the store has an event of such an aggregate. If it has none, the text is split at the first slash.
 void add_aggregate_condition(const Input& in) {
   constexpr int kMostTries = 8;  // Each may read the whole table.
   if (in.search.filter.aggregate_type || in.search.filter.aggregate_id)
@@ -139,6 +140,7 @@ void add_route_condition(const Input& in) {
     for (const RouteState& route : routes) known.push_back(route.pattern.to_string());
     throw ConfigError("there is no route '" + redact_url(in.text) + "'; " + name_advice(in.text, known));
   }
+  // For `none`, `place` is the number of routes, which is what first_match() returns for an event without a route.
   in.search.routes_only = true;
   in.search.tests.emplace_back(
       [routes, place = static_cast<std::size_t>(named - routes.begin())](const EventSummary& event) {
@@ -168,7 +170,8 @@ void add_ids_with_payload(SubscriptionDeliveries& access, const Search& search, 
   }
 }
 
-/// No index helps with payloads, so only the newest events that the store's filter leaves are read.
+/// No index helps with payloads, so only the newest events that the store's filter leaves are read. They are matched at
+/// once, and the test that is added to the search just accepts their ids.
 void add_payload_pattern(const Input& in) {
   GlobMatcher like(in.text, true);
   std::set<std::int64_t> ids;
@@ -180,7 +183,8 @@ void add_payload_pattern(const Input& in) {
   in.search.tests.emplace_back([ids = std::move(ids)](const EventSummary& event) { return ids.contains(event.id); });
 }
 
-// Terms are applied in this order, and some rely on those before them.
+// Each term has its HTTP parameter, its flag, the name of its value, its help text, and the function that adds it to a
+// search. Terms are applied in this order, and some rely on those before them.
 constexpr auto kSearchTerms = std::to_array<SearchTerm>({
     {"status", "--status", "STATUS:{pending,in_progress,succeeded,failed,cancelled,dead,due,expired,waiting}",
      "pending, in_progress, succeeded, failed, cancelled (several: failed,pending), or one of: dead, due, expired (the "
@@ -238,6 +242,8 @@ constexpr auto kSearchTerms = std::to_array<SearchTerm>({
      "text anywhere in the payload; searches only the newest 10,000 events, and at most 64 MiB", add_payload_pattern},
 });
 
+/// Returns one page of a search. If the search has tests, it first scans the summaries for the ids that pass, and then
+/// reads only those events.
 FoundEvents find_without_merging_deliveries(SubscriptionDeliveries& access, const Search& search, const Page& page) {
   Search chosen{search.filter, {}, search.subscription};
   FoundEvents found;
@@ -373,6 +379,8 @@ void Search::set_subscription(IEventRepository& store, const std::string& name) 
     subscription = require_subscription(store, name).name;
   else
     throw ConfigError("this build has no subscriptions");
+  // For a subscription, the status `expired` does not refer to leases. It selects the deliveries that have exceeded
+  // max_age, which appear as cancelled with a fixed reason.
   if (!std::exchange(filter.lease_expired, false)) return;
   keep_only({Status::cancelled});
   tests.emplace_back([](const EventSummary& event) { return event.fail_reason == kOlderThanMaxAge; });

@@ -1,5 +1,10 @@
 // Implements SubscriptionDeliveries, through which the operator's commands list, retry, cancel and replay the
 // deliveries of events to subscriptions.
+//
+// A delivery is one event on its way to one subscription. Its state is spread over three places. The event's fan-out
+// record (its "mark") lists the subscriptions that were given the event, and says if a delivery was cancelled or has
+// expired. An unfinished delivery has a row in the subscription's queue, or among its "held" rows if it has failed or
+// has to wait. A successful one leaves no row.
 
 #include "admin/subscription_deliveries.hpp"
 
@@ -36,6 +41,9 @@ void add_fanned_out_deliveries(Transaction& txn, const subscribed::Definition& d
             .first->second);
 }
 
+/// Adds a summary for each delivery of the events. An event that was not fanned out yet gets a single one, without a
+/// subscription's name. The mark alone tells of cancelled and expired deliveries. The others are collected in `given`,
+/// so that each subscription's rows are read once for all events.
 void add_summaries(Transaction& txn, std::span<const Event> events, DeliverySummaries& summaries) {
   Ids ids;
   for (const Event& event : events) ids.push_back(event.id);

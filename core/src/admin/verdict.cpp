@@ -135,7 +135,9 @@ class VerdictBuilder {
     for (const Finding& one : findings) measure.problems.push_back(admin::table_problem(one));
   }
 
-  /// The caller's threshold of age may differ from those by which read_health() calls a wait a fault.
+  /// Returns the store's problems by the caller's threshold of age. read_health() has fixed ages from which a backlog
+  /// is overdue or a source is at fault. So the overdue backlogs are found anew, and sources that are old enough are
+  /// added.
   [[nodiscard]] std::vector<Problem> problems_by_thresholds() const {
     const Timestamp now = facts_.time;
     const auto is_old = [&](std::optional<Timestamp> since) {
@@ -153,6 +155,7 @@ class VerdictBuilder {
 
   /// Adds one measure for all problems of this kind. Its text is that of the problem that has lasted longest.
   void measure_problems(const std::vector<Problem>& all, Kind kind) {
+    // A problem without a start counts as the oldest, except for a failing source, which has then only just begun.
     const Timestamp unknown = kind == Kind::source_failing ? Timestamp::max() : Timestamp::min();
     std::vector<Problem> problems;
     std::size_t worst = 0;
@@ -173,6 +176,8 @@ class VerdictBuilder {
     measure.worst = worst;
   }
 
+  /// Adds a measure whose value is the age of the problem for a destination in trouble or paused, and otherwise
+  /// `number`. Most kinds have no thresholds, and get their level from min_level_for_problem() alone.
   HealthMeasure& add_measure_for_problem(const Problem& worst, std::uint64_t number) {
     const std::string_view name = to_string(worst.kind);
     if (worst.kind == Kind::down || worst.kind == Kind::failing) {

@@ -1,5 +1,7 @@
 // Lets an event carry a body that is not JSON, although its payload column must be. Such a "binary payload" is a JSON
-// object with two members: the content type, and the bytes in base64.
+// object with two members, the content type and the bytes in base64:
+//
+//   {"waybill:datacontenttype": "application/x-protobuf", "data_base64": "CgNBZGE="}
 
 #include "waybill/binary_body.hpp"
 
@@ -28,7 +30,8 @@ constexpr auto kBase64Values = [] {
   return values;
 }();
 
-/// Every payload passes here, so the first key must rule out an ordinary one. MySQL may store either member first.
+/// A quick test of the first key, so that ordinary payloads, which all pass here, need not be parsed. It accepts either
+/// member, because MySQL reorders the keys of a JSON column.
 bool begins_like_binary_payload(std::string_view payload) {
   const auto skip = [&](char wanted) {
     while (!payload.empty() && is_json_blank(payload.front())) payload.remove_prefix(1);
@@ -91,7 +94,8 @@ std::string payload_of(std::string_view content_type, std::string_view bytes) {
   return binary_payload(content_type, bytes);
 }
 
-// The type becomes a header, where one of CloudEvents' own types would announce another content mode.
+// The type is sent as a header, so it must be printable ASCII. CloudEvents' own media types are refused, because a
+// receiver would take the body for a structured CloudEvent.
 bool is_content_type(std::string_view type) {
   const std::string_view name = type.substr(0, type.find(';'));
   const std::size_t slash = name.find('/');

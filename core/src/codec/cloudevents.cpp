@@ -3,6 +3,10 @@
 //
 // Columns without a standard attribute, and the event's headers, become extension attributes. Where that would alter
 // the headers, they also travel unchanged in the attribute `waybillheaders`, from which a receiver restores them.
+//
+// In the other direction, a received attribute that its column can't hold as it is, such as an overlong id, is also
+// kept in a header `waybill:NAME`. An Envelope (envelope.hpp) reads such headers back, so that the event is sent on
+// with the attributes that it came with. fitted() shortens a text to the 64 characters of a column.
 
 #include <algorithm>
 #include <map>
@@ -100,6 +104,7 @@ void require_attributes(const Event& event) {
   require_json_payload(event);
 }
 
+/// Returns the name of the first column that is not valid UTF-8, or "event" if it finds none.
 std::string column_with_bad_utf8(const Event& event) {
   for (const FieldLimit& limit : field_limits())
     if (!utf8_length(limit.get(event)).has_value()) return std::string{limit.column};
@@ -116,7 +121,8 @@ void require_valid_attribute_name(std::string_view name) {
                        "attribute '" + utf8::for_message(name) + "': names are lower-case letters and digits");
 }
 
-/// Twice as many as fit into an event's headers. A member takes twenty times the memory of its shortest text.
+/// Twice as many attributes as fit into an event's headers. The limit bounds the memory for a large input, since a
+/// parsed member takes twenty times as much as its shortest text.
 constexpr std::size_t kMaxAttributesPerEvent = 20'000;
 
 void check_attribute_count(std::size_t count) {
@@ -125,7 +131,7 @@ void check_attribute_count(std::size_t count) {
                        "more than " + std::to_string(kMaxAttributesPerEvent) + " attributes for event_headers");
 }
 
-/// The attributes of one CloudEvent by name. Refers to the line.
+/// The attributes of one CloudEvent by name. It holds views into `line`, which must outlive it.
 class ParsedAttributes {
  public:
   explicit ParsedAttributes(std::string_view line)
@@ -165,7 +171,8 @@ std::string truncate_to_column(std::string_view name, const std::string& value, 
   return column;
 }
 
-/// A subject that is no TYPE/ID names something within its source. Without one, the event waits for no other.
+/// Derives the aggregate from a subject of the form TYPE/ID. Any other subject becomes the id, with the source as the
+/// type. Without a subject, the event gets an aggregate of its own, and so waits for no other event.
 void set_aggregate_from_subject(const std::string& subject, NewEvent& event) {
   const std::size_t slash = subject.find('/');
   const bool has_both = slash != std::string::npos && slash > 0 && slash + 1 < subject.size();
@@ -179,7 +186,7 @@ void read_aggregate(const ParsedAttributes& attributes, NewEvent& event, JsonObj
   if (id && !type) refuse("aggregatetype", "is required beside aggregateid");
   if (type && !id) refuse("aggregateid", "is required beside aggregatetype");
   const JsonMember* given = attributes.find("subject");
-  // Beside an aggregate it is not needed, so one that is no text is passed over.
+  // If the aggregate is given, the subject is not needed, so one that is not a string is ignored instead of refused.
   const std::string subject = given == nullptr || (type && given->text.empty()) ? "" : text_of(*given);
   if (type && id) {
     event.aggregate_type = fitted(std::move(*type));
@@ -222,7 +229,8 @@ bool has_binary_type(const ParsedAttributes& attributes) {
   return type && !is_json_type(*type);
 }
 
-/// Data that is to be JSON stays as it is when it has a fault, which find_violation() then names.
+/// Returns the payload for a CloudEvent's data. Data that should be JSON is not checked here: if it is invalid, it is
+/// kept as it is, and find_violation() reports that later.
 std::string payload_of_data(const ParsedAttributes& attributes, std::string_view data) {
   const std::string type = attributes.text("datacontenttype").value_or("");
   if (has_binary_type(attributes)) return binary_payload(type, data);
@@ -265,6 +273,8 @@ void restore_headers(const std::string& written, NewEvent& event) {
   if (!headers) refuse("waybillheaders", "must hold a JSON object");
   const std::string arrived = event.event_headers.value_or("{}");
   event.event_headers = written;
+  // `sent` gets the extension attributes that the sender must have derived from these headers. An arrived attribute
+  // that differs from them was added or changed on the way.
   std::map<std::string, std::string> sent;
   for (const JsonMember& extension : envelope_of(event).extensions) sent[extension.key] = extension.text;
   std::map<std::string, std::size_t> places;
@@ -302,7 +312,8 @@ NewEvent read_event(const ParsedAttributes& attributes) {
   return event;
 }
 
-/// The attributes and what `put_more` adds, as one line.
+/// Returns one JSON object with the attributes of the event and the members that `put_more` adds. `more_bytes`
+/// estimates the size of those, and `taken` is passed to write_extension_attributes().
 template <class PutMore>
 std::string validate_and_write_json(const Event& event, std::size_t more_bytes, const ExtraAttributes* taken,
                                     PutMore put_more) {
@@ -326,7 +337,8 @@ bool matches_hex_template(std::string_view text, std::string_view shape) {
 
 }  // namespace
 
-// Many keep a whole traceparent as the trace's id; others the id alone, which gets the event as its parent span.
+// Returns a W3C traceparent, or "" if the trace id does not give one. Many producers store a whole traceparent as the
+// trace id. Others store only its 32 digits, and the event's id then serves as the parent span.
 std::string traceparent_of(const Event& event) {
   const std::string id = event.trace_id.value_or("");
   if (matches_hex_template(id, "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx")) return id;

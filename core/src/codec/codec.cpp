@@ -60,7 +60,8 @@ struct Column : EventColumn {
   void (*read)(const JsonMember&, NewEvent&);
 };
 
-/// The columns of the table, in its order.
+/// The columns of the table, in its order. Each has its name, its kind, whether it is required, and a function that
+/// reads the JSON member `m` into the event `e`. That function is not called for null, except for the payload.
 constexpr std::array<Column, 27> kColumns{{
     {{"id", ColumnKind::id, false}, [](auto& m, auto&) { require_numeric_id(m); }},
     {{"event_no", ColumnKind::id, true}, [](auto& m, auto& e) { e.event_no = id_of(m); }},
@@ -123,7 +124,8 @@ void write_as_json_or_string(JsonObjectWriter& line, std::string_view key, const
   json_fault(value) ? line.text(key, value) : line.json(key, value);
 }
 
-/// Of one key more than there are columns, one is unknown or repeated.
+/// Parsing stops after so many keys. That is one more than are known, so one of them is unknown or repeated, and the
+/// object is refused in any case.
 constexpr std::size_t kMaxKeysPerEvent = kColumns.size() + kIgnoredDisplayKeys.size() + 1;
 
 NewEvent event_of_members(const std::vector<JsonMember>& members) {

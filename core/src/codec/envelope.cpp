@@ -1,5 +1,9 @@
-// Maps an event's headers to the attributes of a CloudEvent (its "envelope"). It also reads and writes the "receipt", a
-// text in a received event's `remark` column that names the store from which the event came.
+// Maps an event's headers to the attributes of a CloudEvent (its "envelope"). Most headers become extension attributes.
+// A header `waybill:NAME` instead holds the original of a core attribute that its column could not keep, such as an id
+// that fitted() has shortened to 64 characters.
+//
+// The file also reads and writes the "receipt", a text in a received event's `remark` column that names the store from
+// which the event came: `waybill:origin=STORE`, followed by ` id=NUMBER` if the event had another number there.
 
 #include "codec/envelope.hpp"
 
@@ -54,6 +58,8 @@ std::optional<std::string>* core_attribute_for_header(const JsonMember& header, 
   return name == "subject" && is_custom_subject(text, event) ? &envelope.subject : nullptr;
 }
 
+/// Returns whether the header may be sent as an extension attribute. It may not if its name is reserved, or its value
+/// is not valid for that name. `eventsource` is reserved where it carries, or would be taken for, the unescaped source.
 bool may_be_extension(const JsonMember& header, const std::string& source) {
   const std::string& name = header.key;
   if (name.empty() || is_stored_in_column(name) || name == "datacontenttype" || name.starts_with("waybill"))
@@ -138,6 +144,9 @@ std::string received_from_remark(const ReceivedFrom& receipt) {
   return remark;
 }
 
+// The first pass takes the core attributes from their headers, and the second turns the other headers into extensions.
+// An attribute's name has only lower-case letters and digits, so `X-Tenant` becomes `xtenant`, unless that is taken. If
+// any header is renamed, converted or left out, the envelope is not lossless.
 Envelope envelope_of(const EventContent& event) {
   Envelope envelope;
   if (!event.event_headers) return envelope;

@@ -26,7 +26,8 @@ inline constexpr std::string_view kPreservedAttributePrefix = "waybill:";
 [[nodiscard]] bool looks_like_binary_payload(std::string_view json);
 /// Throws InvalidEvent unless is_content_type() holds.
 void require_content_type(std::string_view type);
-/// Returns true if the subject does not follow from the aggregate. An empty one counts if the aggregate is the source.
+/// Returns whether a received subject must be kept in a header, because it is not the `TYPE/ID` that the aggregate
+/// gives. A missing subject counts if the aggregate's type is the source, since the aggregate was then made up for it.
 [[nodiscard]] bool is_custom_subject(const std::string& subject, const EventContent& event);
 /// Returns whether the attribute is stored in a column.
 [[nodiscard]] bool is_stored_in_column(std::string_view attribute);
@@ -34,7 +35,7 @@ void require_content_type(std::string_view type);
 /// Returns the text's start, `~` and a hash of `whole`, in at most 64 characters. It is stored, so it must not change.
 [[nodiscard]] std::string truncate_with_hash_of(std::string_view text, const std::string& whole);
 
-/// The remark of a received event holds this receipt.
+/// The "receipt" that a received event has in its remark. The origin is the name of the store that sent it first.
 struct ReceivedFrom {
   std::string_view origin{};             ///< The text is empty if the origin is unknown.
   std::string_view original_event_no{};  ///< The event's number at the origin, or empty if the event has kept that.
@@ -53,7 +54,7 @@ struct Envelope {
   std::optional<std::string> time;
   std::optional<std::string> datacontenttype;
   std::vector<JsonMember> extensions;  ///< They are strings, integers and booleans, each with its `text`.
-  bool is_lossless{true};              ///< An envelope is exact if the headers can be restored from its fields.
+  bool is_lossless{true};              ///< The headers can be restored exactly from these fields.
 };
 [[nodiscard]] Envelope envelope_of(const EventContent& event);
 

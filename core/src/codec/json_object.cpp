@@ -50,8 +50,8 @@ std::vector<JsonMember> split_object(std::string_view text, std::size_t most = S
 
 /// Leaves the last member of each key, and returns a key that had several.
 std::optional<std::string> drop_duplicate_keys(std::vector<JsonMember>& members) {
-  constexpr std::size_t kMaxMembersForLinearSearch =
-      32;  // an event has no more, and they are compared without allocating
+  // An event has no more members than this. So few are compared pairwise, which needs no allocation.
+  constexpr std::size_t kMaxMembersForLinearSearch = 32;
   std::optional<std::string> repeated;
   std::set<std::string_view> later;
   for (auto member = members.rbegin(); member != members.rend(); ++member) {
@@ -60,7 +60,7 @@ std::optional<std::string> drop_duplicate_keys(std::vector<JsonMember>& members)
                                                     : std::none_of(members.rbegin(), member, same))
       continue;
     repeated = member->key;
-    member->raw = {};
+    member->raw = {};  // No valid value is empty, so this flags the member for removal.
   }
   std::erase_if(members, [](const JsonMember& member) { return member.raw.empty(); });
   return repeated;
@@ -103,7 +103,8 @@ std::size_t find_closing_quote(std::string_view text, std::size_t at) {
   return text.size();
 }
 
-/// True for text that stands in JSON as it is.
+/// Returns whether the text is ASCII without control characters, quotes and backslashes, and so can be copied into a
+/// JSON string unchecked. It tests eight bytes at a time; `eight` itself has a high bit set for each byte beyond ASCII.
 bool needs_no_escape(std::string_view text) {
   using namespace detail::byte_scan;
   return !marks_any(
@@ -149,6 +150,7 @@ std::string object_of(const std::vector<JsonMember>& members) {
 
 const std::string& text_of(const JsonMember& member) {
   if (member.kind != JsonKind::string) refuse(member.key, "must be a string");
+  // The raw text is valid UTF-8, so only an escape can have made the decoded text invalid.
   const bool has_escapes = member.text.size() + 2 != member.raw.size();
   if (has_escapes && !utf8_length(member.text))
     refuse(member.key, "holds half of a surrogate pair, as when a text is cut inside an emoji");

@@ -31,9 +31,9 @@ struct JsonMember {
   throw InvalidEvent(std::string{member}, std::string{member}.append(": ").append(what));
 }
 
-/// The first `most` members of the object that `text` is; keys are unique, each value has kMaxJsonDepth levels at most.
-/// Keeping the text of a value is what makes 1.0, 1e2 and integers of any length come out as they went in.
-/// Throws InvalidEvent, whose message has no byte of the text but a repeated key.
+/// Returns the first `most` members of the JSON object in `text`. Throws InvalidEvent if it is no object, repeats a
+/// key, or has a value of more than kMaxJsonDepth levels. The message quotes nothing of the text but a repeated key.
+/// Each value keeps its text, so 1.0, 1e2 and integers of any length come out as they went in.
 [[nodiscard]] std::vector<JsonMember> parse_members_strictly(std::string_view text, std::size_t most);
 [[nodiscard]] std::vector<JsonMember> parse_members_strictly(detail::CheckedJson json, std::size_t most);
 
@@ -42,7 +42,7 @@ struct JsonMember {
 [[nodiscard]] std::optional<std::vector<JsonMember>> stored_members(std::string_view text);
 /// The object of the members' raw keys and values, on one line.
 [[nodiscard]] std::string object_of(const std::vector<JsonMember>& members);
-/// The characters of a member. Throws as refuse() when it is no string, or none that UTF-8 can say.
+/// Returns the decoded string. Throws as refuse() if the member is no string, or holds half of a surrogate pair.
 [[nodiscard]] const std::string& text_of(const JsonMember& member);
 /// Throws as refuse() unless the member is a whole number of 32 bits.
 [[nodiscard]] std::int32_t int_of(const JsonMember& member);
@@ -50,8 +50,8 @@ struct JsonMember {
 /// that are not JSON, are compared by their bytes.
 [[nodiscard]] bool same_json(std::string_view a, std::string_view b);
 
-/// Where the element that begins at `at` ends: at a comma or `close`, outside of strings and what is nested, or at the
-/// text's end. Whoever reads the element finds out what is wrong inside it.
+/// Returns where the element that begins at `at` ends: at the next comma or `close` outside of strings and nested
+/// values, or else at the text's end. It does not validate the element.
 [[nodiscard]] std::size_t end_of_element(std::string_view text, std::size_t at, char close);
 
 /// The text with line feeds, carriage returns and tabs as spaces. In valid JSON they stand between values only.

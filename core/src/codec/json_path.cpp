@@ -15,7 +15,8 @@ namespace {
 
 constexpr std::size_t kMaxArrayIndexDigits = 6;
 
-/// Removes the first step from `text`.
+/// Removes the first step, such as `.name`, `."a.b"` or `[0]`, from `text` and returns it. Returns nullopt if it is
+/// malformed or has a wildcard.
 std::optional<JsonStep> consume_path_step(std::string_view& text) {
   const bool is_index = text.starts_with('[');
   const bool is_quoted = text.starts_with(".\"");
@@ -47,6 +48,8 @@ std::optional<std::string_view> child_json_at(std::string_view json, const JsonS
 
 }  // namespace
 
+// Parses a path such as `$.lines[0].id`. Paths are also put into SQL texts, so characters that are special there are
+// refused.
 std::optional<JsonPath> parse_json_path(std::string_view text) {
   const auto is_control = [](unsigned char c) { return c < ' '; };
   if (text.size() < 2 || !text.starts_with('$') || !utf8_length(text) ||

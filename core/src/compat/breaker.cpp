@@ -1,9 +1,13 @@
 // Implements Breaker, a circuit breaker for one destination. It is a released class, kept for programs that deliver by
 // themselves. The relay uses FlowControl (relay/flow_control.hpp) instead.
 //
-// After an outage, the allowed batch size doubles with each success (the "ramp"). The failures since the last delivery
-// are a "run". During a run, retries may be held back and sent a few at a time as probes (a "round"), and a long run
-// may throttle all events to three a second (the "trickle"). Probing says which of these measures apply.
+// The breaker is open during a pause, then lets one event through as a probe, and closes when the destination answers.
+// After that, the allowed batch size doubles with each success (the "ramp").
+//
+// The failures since the last delivery are a "run". They make the destination `suspect`, and `failing` from the third
+// different event on; signal() makes these transitions (destination_condition.hpp). During a run, retries may be held
+// back and sent a few at a time as probes (a "round"), and a long run may throttle all events to three a second (the
+// "trickle"). The argument `probing` says which of these measures apply.
 
 #include "waybill/breaker.hpp"
 
@@ -65,6 +69,9 @@ void Breaker::succeeded() noexcept {
 
 void Breaker::unavailable(Timestamp now, Duration retry_after) noexcept { refused(now, retry_after, {}, false); }
 
+// Opens the breaker. The pause doubles with each refusal, or with Probing::in_proportion is a fifth of the outage so
+// far. `in_doubt` says that the event itself may be the cause. With proportional pauses, new events then wait only for
+// the first pause, while retries wait for their next round. A longer Retry-After always wins.
 void Breaker::refused(Timestamp now, Duration retry_after, Probing probing, bool in_doubt) noexcept {
   forget_delivery_after(now);
   Duration pause = std::min(is_down() ? pause_ * 2 : options_.first_pause, options_.max_pause);
@@ -105,6 +112,8 @@ void Breaker::failed(const Failure& failure, Timestamp now) noexcept {
   FailureRun& run = run_ ? *run_ : run_.emplace(FailureRun{now, now, false, 0, now});
   if (is_ahead(run.since, now)) run.since = now;
   if (is_ahead(run.joined, now)) run.joined = now;
+  // The first failure of a further event restarts the run's pauses and its count of hours, unless it is already
+  // failing.
   const bool joins = !failure.is_retry && !run.is_failing;
   if (joins) run = {run.since, now, false, 0, now};
   if (!run.is_failing && std::chrono::abs(now - run.hour_began) >= std::chrono::hours{1}) {
@@ -112,6 +121,7 @@ void Breaker::failed(const Failure& failure, Timestamp now) noexcept {
     run.hour_began = now;
   }
   if (failure.weight == FailureWeight::full) {
+    // `suspects_` has room for two ids, so the third different event finds no place and makes the run failing.
     const auto has_room = [&](const auto& id) { return !id || id == failure.event_id; };
     if (auto* const place = std::find_if(suspects_.begin(), suspects_.end(), has_room); place != suspects_.end())
       *place = failure.event_id;
@@ -174,6 +184,7 @@ Duration Breaker::proportional_pause(Timestamp now) const noexcept {
   return std::min(std::max((now - since) / kFailingTimeToPauseRatio, options_.first_pause), options_.max_pause);
 }
 
+// Puts off the next round of retries by one pause.
 void Breaker::rest_from_probes(Timestamp now) noexcept { next_round_ = now + proportional_pause(now); }
 
 bool Breaker::holds_retries(Probing probing) const noexcept {
@@ -186,6 +197,9 @@ bool Breaker::is_trickling(Probing probing) const noexcept {
   return probing.trickles && condition_ == DestinationCondition::failing && failures_ >= kFailuresBeforeThrottling;
 }
 
+// Counts an event that is about to be sent. The trickle is a token bucket in the form of a time: each event moves
+// `trickled_until_` on by one interval, and the time between that and now is the credit. A retry uses up one probe of
+// the current round, or begins a new round if one is due.
 void Breaker::sending(bool is_retry, Timestamp now, Probing probing) noexcept {
   if (is_trickling(probing))
     trickled_until_ = std::clamp(trickled_until_, now - kMaxThrottleCredit, now) + kThrottledSendInterval;

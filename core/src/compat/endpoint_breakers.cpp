@@ -3,6 +3,11 @@
 //
 // Endpoints that give no answer at all (Outcome::maybe_all) may share a host that is down. Probing each on its own
 // schedule would flood that host, so they take turns, paced by the one breaker `host_breaker_`.
+//
+// An endpoint is one of a destination's addresses, as when its URL has a placeholder for the topic. Only endpoints in
+// trouble have an entry. After a pause, such an endpoint gets one event as a probe, and then twice as many after each
+// success (the "ramp"). `limit_raise_count_` rises whenever a limit is eased, which tells the store to look again at
+// events that its claims have skipped.
 
 #include "waybill/endpoint_breakers.hpp"
 
@@ -71,7 +76,9 @@ void EndpointBreakers::limit_retries(RetryLimits& limits, Timestamp now) const {
       limits.most.emplace_hint(limits.most.end(), endpoint, most);
 }
 
-// A turn ends by time and not by its probe, because no event may be left for that endpoint.
+// Gives the host's one probe to the next silent endpoint whose own pause is over, round robin. The host's breaker is
+// opened again at once, so that the turn ends by time. Waiting for the probe's outcome would not do, because no event
+// may be left for that endpoint.
 void EndpointBreakers::pass_turn(Timestamp now) {
   const auto waits = [&](const auto& one) {
     return one.second.maybe_all && one.second.breaker.state(now) == Breaker::State::probing;
@@ -84,6 +91,8 @@ void EndpointBreakers::pass_turn(Timestamp now) {
   host_breaker_.refused(now, Duration{0}, probing_, false);
 }
 
+// Returns how many events may go to the endpoint now. None may while its probe is under way, or while it is silent and
+// another endpoint has the host's turn.
 std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestamp now) const {
   const Entry& entry = one.second;
   const Duration longest =
@@ -95,6 +104,7 @@ std::size_t EndpointBreakers::allowance(const Entries::value_type& one, Timestam
   return entry.breaker.most_events(now, probing_);
 }
 
+// Returns the indexes of the claimed events that must not be sent after all, and counts the others as being sent.
 std::vector<std::size_t> EndpointBreakers::screen(std::span<const Event> events, Timestamp now) {
   std::vector<std::size_t> held;
   std::vector<Entry*> ramping;
@@ -110,7 +120,8 @@ std::vector<std::size_t> EndpointBreakers::screen(std::span<const Event> events,
     entry.breaker.sending(is_retry(events[at]), now, probing_);
     if (probing_.in_proportion && entry.breaker.allowance(now) != Breaker::kAll) ramping.push_back(&entry);
   }
-  // A window would otherwise take one step of the ramp again and again, before any of it has an answer.
+  // A step of the ramp keeps further events out like a probe. Otherwise a caller that claims while it sends would take
+  // the same step again and again, before any of its events has an answer.
   for (Entry* entry : ramping) entry->probed = now;
   return held;
 }
@@ -137,6 +148,8 @@ EndpointBreakers::News EndpointBreakers::report(std::span<const Event> events, s
   return news;
 }
 
+// Pauses or resumes each event's endpoint by its outcome. Endpoints are resumed last, so that a pause from the same
+// batch stands.
 void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const Outcome> outcomes, Timestamp now,
                                 News& news) {
   std::set<Endpoint> working;
@@ -153,6 +166,8 @@ void EndpointBreakers::sort_out(std::span<const Event> events, std::span<const O
   for (const Endpoint& endpoint : working) resume(endpoint, now, news);
 }
 
+// Opens the endpoint's breaker. If the endpoint was silent, that also counts against the host. A refusal of its own
+// instead shows that the host is up.
 void EndpointBreakers::pause(const Endpoint& endpoint, const Outcome& outcome, Timestamp now, News& news) {
   auto found = entries_.find(endpoint);
   const bool was_up = found == entries_.end() || !found->second.down_since;
@@ -233,6 +248,7 @@ void EndpointBreakers::count_failures(std::span<const Event> events, std::span<c
   }
 }
 
+// Returns whether a few endpoints account for all failures since the last delivery, so that the others may be well.
 bool EndpointBreakers::explain_failures() const noexcept {
   return !entries_.empty() && !has_failure_without_endpoint_ &&
          recently_failed_endpoints_.size() < kMinEndpointsForHostOutage;

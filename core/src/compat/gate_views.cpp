@@ -1,12 +1,16 @@
 // A Gate combines the flow control and the rate limit of one destination. This file has those of its released methods
 // that the relay itself does not use. They serve programs that deliver by themselves or inspect breakers, and translate
 // between that interface and the gate's FlowControl objects.
+//
+// whole() is the FlowControl of the whole destination, and flow() has those of its endpoints. They run on a time of
+// their own that never goes back (relay/gate_state.hpp), so times are converted from and to the store's.
 
 #include "relay/failure.hpp"
 #include "relay/gate_state.hpp"
 
 namespace waybill {
 
+// Gate::doubts() returns this type. It is empty, and exists only so that released programs compile.
 class DoubtfulFailures {};
 
 namespace {

@@ -1,4 +1,6 @@
-// Works out the state of each source from the remembered sources and from what the listed relays report.
+// Works out the state of each source (a broker or log from which events are read into the store). Running relays report
+// their sources in the store's list of relays. That can't show a source that nobody reads any more, so the store also
+// remembers every source that has once worked. A remembered source that no running relay reports is `unread`.
 
 #include "control/known_sources.hpp"
 
@@ -13,10 +15,11 @@
 namespace waybill {
 namespace {
 
-/// JSON with each source that has read for the store, and the TIME at which it stopped, by relays. Lost: a source that
-/// nobody reads goes unnoticed until it has run again.
+/// The metadata entry in which relays remember the sources, as {NAME: {"stopped": TIME}}. `stopped` is absent until the
+/// source has been stopped. If the entry is lost, a source that nobody reads goes unnoticed until it has run again.
 constexpr auto kSourcesNote = json_note("sources");
 
+/// Returns the state with this name from the sorted list. If there is none, it inserts one as `unread`.
 SourceState& state_named(std::vector<SourceState>& states, const std::string& name) {
   auto at = std::find_if(states.begin(), states.end(), [&](const SourceState& one) { return one.name >= name; });
   if (at == states.end() || at->name != name) at = states.insert(at, {name, SourceState::Status::unread});
@@ -91,6 +94,8 @@ std::vector<SourceState> read_sources(IEventRepository& store, std::span<const L
     for (const auto& [name, entry] : note.items())
       if (const auto stopped = time_at(entry, "stopped"); stopped || are_relays_listed)
         state_named(states, name).since = stopped;
+  // Of several running readers, the one with the highest status counts. A source whose relay was lost has been unread
+  // since that relay was last seen.
   for (const ListedRelay& relay : relays)
     for (const ListedSource& source : relay.sources) {
       if (relay.running) {

@@ -1,5 +1,11 @@
 // Finds the events that may still arrive although an operator has cancelled them, because a relay had already taken
 // them without changing their rows. The cancel command warns of these "late cancels".
+//
+// Two kinds of relay do that. One that serves a subscription lists the events in its lease, which is read both before
+// and after the cancel. A write-once relay leases only partitions (shares of the aggregates), so nothing shows which
+// events it has read. It records a late cancel itself when it notices one, and finish() waits for that.
+//
+// If `subscription_` is empty, the command cancels events. Otherwise it cancels their deliveries to that subscription.
 
 #include "control/late_cancel_detector.hpp"
 
@@ -18,7 +24,9 @@
 namespace waybill {
 namespace {
 
-// The relays of a group hold all partitions between them, so it does not matter who has which.
+// Returns whether a write-once relay may be reading events now. Any holder of a partition lease counts, unless the list
+// of relays shows that it claims its events or is dead. The relays of a group hold all partitions between them, so it
+// does not matter who has which.
 bool does_write_once_relay_hold_lease(IEventRepository& store) try {
   IWriteOnceTable* table = store.write_once_table();
   if (table == nullptr) return false;
@@ -56,6 +64,7 @@ void LateCancelDetector::add_leased_delivery(std::int64_t id, bool is_counted_as
                          is_counted_as_cancelled};
 }
 
+// Notes what relays hold now. For a subscription, it moves the ids of leased deliveries from `ids` to the result.
 std::vector<std::int64_t> LateCancelDetector::check_before_cancel(std::vector<std::int64_t>& ids) {
   leased_deliveries_ = taken_deliveries();
   had_write_once_lease_ = subscription_.empty() && does_write_once_relay_hold_lease(store_);
@@ -81,6 +90,7 @@ void LateCancelDetector::check_after_cancel(std::span<const std::int64_t> ids) {
   std::vector<Event> taken;
   for (Event& event : write_once::read_cancelled_events(store_, ids)) {
     if (event.retry_count != 0) continue;  // Its route has claimed it, and subscriptions go on whatever that does.
+    // Only events without a due time are delivered without a claim.
     if (is_leased && !event.next_retry_time) {
       ids_possibly_read_by_relay_.push_back(event.id);
       cancelled_at_ = steady_time();

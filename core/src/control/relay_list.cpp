@@ -1,6 +1,14 @@
 // The list of a store's relays, which is one metadata entry with a JSON object for each relay. This file reads the
-// list, finds relays whose settings conflict, and implements RelayRegistration. relay_registration.hpp explains how a
-// relay shows that it is alive.
+// list, finds relays whose settings conflict, and implements RelayRegistration, which keeps a relay's own entry.
+//
+// A relay that crashes leaves its entry behind, so an entry needs a sign of life. On a server, the relay renews the
+// time in `renewed`. On SQLite it instead holds a shared lock on one byte of the database's directory, at the offset of
+// its id, which the kernel releases when the process ends. Further bytes stand for the routes that are served, and for
+// relays that run without being listed. relay_registration.hpp says more.
+//
+// Two relays are "rivals" if they may take the same events, at least one of them does so without a claim (write-once),
+// and they do not share partition leases. Both could then deliver an event, so a write-once relay that finds a rival
+// goes back to claiming.
 
 #include "waybill/detail/relay_list.hpp"
 
@@ -32,7 +40,8 @@ constexpr auto kRelaysNote = json_note("relays");
 constexpr Duration kRelayLostAfter = 4 * RelayRegistration::kEntryRenewalInterval;
 constexpr std::size_t kMaxLeasesCounted = 10000;
 
-/// The file itself is not opened, because closing it would drop SQLite's locks. Returns -1 without a file.
+/// Opens the directory of the database file, or returns -1, as for a store without a file. The locks are not put on the
+/// file itself, because closing any descriptor of it would drop SQLite's own POSIX locks.
 int open_directory_of(const std::string& file) {
   std::error_code error;
   const std::filesystem::path target = std::filesystem::canonical(file, error);
@@ -57,7 +66,8 @@ std::optional<bool> is_directory_byte_locked(std::uint64_t byte, const std::stri
   return is_known ? std::optional(lock.l_type != F_UNLCK) : std::nullopt;
 }
 
-/// Returns the byte that stands for a fact about the file. It is beyond all ids, and fits 31 bits.
+/// Returns the offset of the byte whose lock stands for a fact about the file. It is a hash that includes the file's
+/// name, since several databases may share the directory. It lies beyond all relay ids, and fits 31 bits.
 std::uint64_t lock_byte_for(const std::string& file, const std::string& fact) {
   std::error_code error;
   const std::string name = std::filesystem::canonical(file, error).filename().string();
@@ -83,6 +93,7 @@ std::string process_id_namespace() {
   return detail::hex_digits(detail::fnv1a(boot + space + host.data()));
 }
 
+/// Returns true only if the relay ran in this process's PID namespace, and its process no longer exists.
 bool is_relay_process_gone(const nlohmann::json& entry) {
   const std::string space = text_at(entry, "pid_space");
   return !space.empty() && ::kill(static_cast<pid_t>(count_at(entry, "pid")), 0) != 0 && errno == ESRCH &&
@@ -117,12 +128,14 @@ ListedRelay parse_relay_entry(const nlohmann::json& entry, const std::string& fi
   relay.partition_owner = text_at(entry, "partition_owner");
   if (const std::string order = text_at(entry, "order"); !order.empty())
     relay.ordering = order == "aggregate" ? Ordering::aggregate : Ordering::none;
+  // An entry without `renewed` belongs to a relay that holds a lock. If the lock can't be tested, it counts as held.
   relay.is_dead = renewed ? is_relay_process_gone(entry) : !is_directory_byte_locked(relay.id, file).value_or(true);
   relay.running = !relay.is_dead && (!renewed || std::chrono::abs(now - *renewed) < kRelayLostAfter);
   relay.seen = renewed.value_or(relay.running ? now : relay.started);
   return relay;
 }
 
+/// Returns the relay's entry. A member with a third element is written only if that is true.
 nlohmann::json relay_entry(const ListedRelay& relay) {
   nlohmann::json entry =
       json_object({{"id", relay.id},
@@ -251,6 +264,7 @@ bool differ_in_order(const ListedRelay& one, const ListedRelay& other) {
 
 }  // namespace
 
+// Relays of earlier releases record neither `partition_owner` nor their group, so only their patterns are compared.
 bool are_rivals(const ListedRelay& one, const ListedRelay& other) {
   const bool is_either_older = one.partition_owner.empty() || other.partition_owner.empty();
   const bool share_partitions = one.write_once && other.write_once &&
@@ -266,6 +280,7 @@ std::string conflict_between(const ListedRelay& one, const ListedRelay& other) {
   if (differ_in_order(one, other))
     return "the relays " + one.owner + " and " + other.owner + " may deliver events out of order: only " +
            (one.ordering == Ordering::aggregate ? one : other).owner + " has --order aggregate";
+  // Rivals are a conflict only if one is of an earlier release, which records no `partition_owner` and never yields.
   if ((!one.partition_owner.empty() && !other.partition_owner.empty()) || !are_rivals(one, other)) return {};
   const std::string text = "the relays " + one.owner + " and " + other.owner + " may deliver events twice: ";
   if (one.write_once != other.write_once)
@@ -409,7 +424,8 @@ bool RelayRegistration::register_or_renew(IEventRepository& store, std::vector<L
     for (const nlohmann::json& entry : entries) {
       const bool is_own = count_at(entry, "id") == relay_.id;
       was_listed = was_listed || is_own;
-      // A process that only consumes is no successor of a relay that was lost.
+      // A relay that joins removes the entries of lost relays, as their successor. A process without routes only
+      // consumes, so it removes only the entries of others without routes.
       const bool replaces = joins && (!relay_.routes.empty() || member_at(entry, "routes").empty());
       const bool runs = !is_own && other_relays_.emplace_back(parse_relay_entry(entry, database_file_, now)).running;
       if (is_own || !replaces || runs) kept.push_back(is_own ? own : entry);

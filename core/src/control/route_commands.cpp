@@ -2,9 +2,13 @@
 // the command into the store, where each relay's OperatorCommandPoller reads it. A pause therefore also holds for
 // relays that start later.
 //
-// For routes, one metadata entry holds {PATTERN: {"tries": 2, "paused": {"since", "by", "reason", "target",
-// "beside"}}}. A try raises a counter and stores no time, so that no step of a clock can hide it. A subscription keeps
-// its pause and its counter in its own definition.
+// For routes, one metadata entry holds:
+//
+//   {PATTERN: {"tries": 2, "paused": {"since", "by", "reason", "target", "beside"}}}
+//
+// `try` makes the relays probe a destination now. It raises the counter `tries`, and a relay acts when it sees a new
+// value. No time is stored, so that no step of a clock can hide the command. A subscription keeps its pause and its
+// counter in its own definition.
 
 #include "waybill/detail/route_commands.hpp"
 
@@ -25,7 +29,7 @@
 namespace waybill {
 namespace {
 
-/// JSON, by `pause` and `resume`. Lost: paused routes deliver.
+/// The entry that is described above. If it is lost, paused routes deliver again.
 constexpr auto kCommandsNote = json_note("orders");
 
 /// A relay uses the commands that it has read for this long, before it reads them again.
@@ -124,6 +128,9 @@ nlohmann::json pause_entry(const DestinationCommand& command, Timestamp now, con
   return pause;
 }
 
+/// Applies the command to one route in `commands`, and reports the effect in `result`. Only a paused route can be
+/// resumed, and only one that is not paused can be paused or tried. `resume` and `try` write the same: an entry without
+/// a pause, and with a higher counter.
 void write_command_to_entry(const DestinationCommand& command, Timestamp now, const std::vector<RouteState>& known,
                             nlohmann::json& commands, CommandedDestination& result) {
   const RouteState route{RoutePattern::parse(result.pattern), result.name};
@@ -143,8 +150,8 @@ void write_command_to_entry(const DestinationCommand& command, Timestamp now, co
   result.paused = pause_of_route(commands, route);
 }
 
-/// A database user who may not read the notes can deliver all the same, and so can a store that keeps none. The status
-/// writer warns of it.
+/// Returns null if the entry can't be read, and throws only for an error that may pass. A database user without access
+/// to the metadata can deliver all the same, and so can a store that keeps none. The status writer warns of that.
 nlohmann::json commands_if_readable(IEventQueries& store) {
   try {
     return kCommandsNote.read(store);
@@ -175,6 +182,7 @@ CommandedDestination command_subscription(IEventRepository& store, const std::st
     subscribed::Definition one = catalog.get(name);
     std::optional<Subscription::Pause>& paused = one.subscription.paused;
     const subscribed::SubscriptionProgress* progress = txn.progress(one.id);
+    // The members are the name, no pattern, `changed` and `down`. Neither `pause` nor `try` changes a paused one.
     result = {
         name,
         {},
@@ -249,6 +257,8 @@ OperatorCommandPoller::OperatorCommandPoller(std::vector<RouteState> routes, std
                                              LogSink log)
     : routes_(std::move(routes)), gates_(std::move(gates)), log_(std::move(log)), try_command_counts_(routes_.size()) {}
 
+// Reads the commands, unless the last reading is still fresh, and applies them to the routes' gates (their flow
+// control). Returns whether a route was paused, resumed or told to probe. All workers of a relay call it.
 bool OperatorCommandPoller::follow(IEventRepository& store) {
   const auto asked = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);

@@ -22,6 +22,7 @@ namespace {
 // A sheet is {"sheet": N, "0": {PATTERN: SAMPLE}, … "9": …}. N tells it from the sheet that had its place before.
 constexpr std::uint64_t kTimeStepsPerEntry = 10;
 
+/// The ring has one sheet more than the scale's steps need, because the newest is only partly filled.
 std::uint64_t entry_count_in_ring(const HistoryScale& scale) {
   return (scale.steps + kTimeStepsPerEntry - 1) / kTimeStepsPerEntry + 1;
 }
@@ -35,11 +36,13 @@ std::uint64_t time_step_index(Timestamp time, const HistoryScale& scale) {
 }
 
 /// Returns the histogram bucket of a latency, which is made of the position of its highest bit and the two bits below.
+/// So each doubling has four buckets: 4 to 7 microseconds give the buckets 0 to 3, and 8 to 15 give 4 to 7.
 std::uint64_t latency_bucket(std::uint64_t micros) {
   const auto shift = static_cast<unsigned>(std::bit_width(micros | 4U)) - 3;
   return std::uint64_t{shift} * 4 + ((micros >> shift) & 3U);
 }
 
+/// Returns the latency in the middle of a bucket, in microseconds.
 double middle_of_bucket(std::uint64_t number) {
   return std::ldexp(4.5 + static_cast<double>(number % 4), static_cast<int>(number / 4));
 }
@@ -122,6 +125,8 @@ void add_to_history(IEventQueries& store, Timestamp now, const RouteSamples& sam
   }
 }
 
+// Returns the last `count` steps, the oldest first. A backlog holds until it is counted again, so `backlogs` carries
+// each route's last count forward into the steps that have none.
 std::vector<RouteSamples> read_history(IEventQueries& store, Timestamp now, const HistoryScale& scale,
                                        std::size_t count) {
   const std::map<std::uint64_t, RouteSamples> kept = read_stored_steps(store, scale);

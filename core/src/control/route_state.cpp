@@ -58,6 +58,9 @@ std::uint64_t total_expired_events(const nlohmann::json& entries, const RoutePat
   return total;
 }
 
+/// Returns the list's element for one route. `before` is the list as it was stored, from which the route inherits what
+/// a new relay does not know yet, such as the last error. A member with a third element is written only if that is
+/// true.
 nlohmann::json route_entry(const RouteState& route, std::uint64_t relay, const nlohmann::json& before) {
   DestinationState state = route.destination;
   for (const nlohmann::json& old : before) {
@@ -153,6 +156,8 @@ std::vector<RouteState> states_of(const std::vector<RouteOptions>& routes, Order
   return states;
 }
 
+// Relays don't record a probe that changes nothing, so a stored time of the next probe may lie in the past. This
+// replays the pauses since then: they grow until they reach the longest, which then repeats.
 void estimate_next_tries(RouteState& route, Timestamp now) {
   const Duration longest = route.longest_pause;
   if (longest <= Duration{0}) return;
@@ -179,9 +184,11 @@ void add_route(RouteState route, std::vector<RouteState>& routes) {
   if (wider == routes.end() || wider->pattern != route.pattern) routes.insert(wider, std::move(route));
 }
 
+// Replaces the writer's elements, keeps those of the relays that `writer.others` names, and drops the rest. A writer
+// that is ending puts its own last, so that readers prefer what the running relays know.
 void save_routes(IEventQueries& store, const std::vector<RouteState>& routes, const RoutesWriter& writer) {
   kRoutesNote.edit(store, [&](nlohmann::json& entries) {
-    // The list is read after the note, so it has every relay that has written into the note.
+    // The list of relays is read after this entry, so it has every relay that has written into the entry.
     const std::vector<std::uint64_t> others = writer.others();
     nlohmann::json list = nlohmann::json::array();
     const auto add_own = [&] {

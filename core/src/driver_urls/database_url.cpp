@@ -83,7 +83,9 @@ std::string convert_jdbc_host_list(std::string_view text) {
   return plain.append(text);
 }
 
-/// Reads `USER:PASSWORD@tcp(HOST:PORT)/DATABASE?OPTIONS`, whose login has no escapes.
+/// Reads `USER:PASSWORD@tcp(HOST:PORT)/DATABASE?OPTIONS`, whose login has no escapes. Returns nullopt if the text is
+/// not of that form. Every address is tried here first, so the checks must rule out the URLs of other schemes, whose
+/// scheme would pass for the user.
 std::optional<std::string> convert_go_mysql_dsn(std::string_view text) {
   const bool has_scheme = text.starts_with("mysql://");  // golang-migrate writes it so, and escapes the login.
   if (has_scheme) text.remove_prefix(text.find('/') + 2);
@@ -136,6 +138,7 @@ StandardUrl in_standard_form(std::string_view text) {
   if (!is_database_scheme(database) || !(driver.empty() || matches_any_choice(driver, kSqlAlchemyDrivers)))
     return {std::string{text}};
   if (is_java) (void)strip_scheme_prefix(rest, kFailoverModes);
+  // pgJDBC allows `jdbc:postgresql:DATABASE` without a host, which means localhost.
   if (is_jdbc && database == "postgresql" && rest.find_first_of("/:@") >= rest.find('?'))
     return {database + "://localhost/" + std::string{rest}, UrlDialect::jdbc};
   if (!rest.starts_with("//")) return {std::string{text}};
@@ -150,6 +153,8 @@ bool is_connection_string(std::string_view text) {
          !connection_string_from_password_on(text).empty();
 }
 
+// Returns all that follows `password=`, `passwd=` or `pwd=` in a connection string, or nothing. It does not look for
+// the password's end, so that a caller who hides the result never shows a part of it.
 std::string_view connection_string_from_password_on(std::string_view text) {
   const std::string_view scheme = text.substr(0, text.find(':'));
   if (is_web_scheme(scheme) || scheme == "exec") return {};  // These have rules of their own.

@@ -15,7 +15,8 @@
 namespace waybill {
 namespace {
 
-/// An option with one of the `names` and `values`, in any letter case, becomes `name=value`.
+/// An option with one of the `names` and `values`, in any letter case, becomes `name=value`. Both are lists separated
+/// by `|`. The first row of a table that fits is used.
 struct OptionTranslation {
   std::string_view names;
   std::string_view values;  ///< If it is empty, any value fits.
@@ -121,7 +122,8 @@ bool is_tuning_option(std::string_view name, std::string_view patterns) {
   return false;
 }
 
-/// `schema` takes one name as it is. A list, or a name that must be folded or unquoted, is left to the server.
+/// Translates a search path. A single plain name becomes Waybill's option `schema`, which takes it literally. A list,
+/// or a name that must be case-folded or unquoted, is passed to the server as `-csearch_path=` in libpq's `options`.
 void set_search_path(Url& url, std::string_view path) {
   if (std::all_of(path.begin(), path.end(), [](char c) { return is_lower(c) || is_digit(c) || c == '_'; }))
     return set_option(url, "schema", path);
@@ -171,11 +173,14 @@ void translate_for_mysql(const Url& given, UrlDialect dialect, Url& url) {
   // A driver that is given an authority checks the server against it.
   if (given.option("tls_ca") == nullptr && url.option("tls_ca") != nullptr && url.option("tls") == nullptr)
     set_option(url, "tls", "verify");
-  // Only without TLS does the client library ask for the server's key, and then nothing keeps it from asking.
+  // allowPublicKeyRetrieval=false has survived the table above. With TLS the client library never asks for the server's
+  // key, so it can be dropped. Without TLS the library can't be kept from asking, so the option stays and is refused.
   if (has_option(url, "tls", "required|verify"))
     std::erase_if(url.query, [](const auto& one) { return matches_any_choice(one.first, "allowPublicKeyRetrieval"); });
 }
 
+/// Returns whether an option of a SQLite driver can be dropped. Those that affect access or locking can only if they
+/// have a harmless value.
 bool is_sqlite_tuning_option(std::string_view name, std::string_view value) {
   // Waybill has these two options as well, with other values.
   if (name == "busy_timeout") return is_digits(value);
@@ -199,7 +204,8 @@ void translate_driver_options(Url& url, UrlDialect dialect) {
   if (url.scheme == "sqlite" && dialect == UrlDialect::jdbc)
     std::erase_if(url.query, [](const auto& one) { return is_sqlite_tuning_option(one.first, one.second); });
   if (!url.has_authority || !is_database_scheme(url.scheme)) return;
-  // Such an option may be the end of a password that was not escaped, and messages hide that only while it is there.
+  // A value with an @ and then a slash may be the end of an unescaped password, as in `mysql://u:a?b=c@host/db`. The
+  // options then stay as they are, because messages can hide that password only while the @ is still there.
   const auto ends_login = [&](const auto& one) {
     if (dialect == UrlDialect::jdbc && one.first == "password") return false;
     return one.second.find('/', one.second.find('@')) != std::string_view::npos;

@@ -43,7 +43,8 @@ using SteadyClock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kSigtermGracePeriod{500};  ///< The time between SIGTERM and SIGKILL.
 constexpr const char* kShell = "/bin/sh";
 constexpr int kStatusFd = 3;
-/// The trap lets the shell outlive a SIGTERM to its group for as long as the program does.
+/// Runs the program and writes its exit status to kStatusFd, which the program itself does not inherit. The trap lets
+/// the shell outlive a SIGTERM to its group for as long as the program does.
 constexpr const char* kStatusReportingScript = R"(trap : TERM; "$@" 3>&-; echo $? >&3)";
 
 /// Returns whether the host ignores SIGCHLD, or has a handler that may reap any child. A child's status is then lost.
@@ -224,6 +225,7 @@ class SpawnedProgram {
       ::poll(entries.data(), entries.size(), static_cast<int>(std::min<long long>(left, kInterruptLook.count())));
       if (entries[2].revents != 0) write_input(input);
       if (entries[1].revents != 0) read_output(output);
+      // A pidfd becomes readable when the process exits. Where there is none, the end of the output stands in for that.
       const bool ended = pidfd_.is_open() ? entries[0].revents != 0 : !output_.is_open();
       if (!ended) continue;
       read_output(output);

@@ -65,7 +65,8 @@ class UnwrittenDeliveries {
   std::deque<std::pair<Key, Timestamp>> entries_;
 };
 
-/// Returns the time from which the grace period runs. It is 0 for an existing table without times.
+/// Returns when the event was delivered, or for an undelivered one when it became due. The request's grace period, in
+/// which an absent event is not yet missing, runs from then. It is 0 for an existing table without times.
 Timestamp sent_time(const Event& event) {
   if (event.publish_status != Status::succeeded)
     return std::max(event.create_time, event.next_retry_time.value_or(event.create_time));
@@ -90,6 +91,9 @@ class ExpectedEventReader {
     return undelivered_count_;
   }
 
+  /// Collects the events' ids first, and then reads them again in batches with the state of their delivery to the
+  /// subscription. The archive has no such state, so an archived event is expected if the subscription's filter fits
+  /// it. Like read_events_of_routes(), it returns how many events were left out as undelivered.
   std::uint64_t read_events_of_subscription() {
     Search search{request_.search.filter, {}, request_.search.subscription};
     const Subscription subscription = require_subscription(store_, search.subscription);
@@ -121,7 +125,8 @@ class ExpectedEventReader {
       return;
     }
     const Timestamp sent = sent_time(event);
-    // A create_time in a zone east of the store's lies after the delivery.
+    // The second member is the earliest possible arrival. That is the create_time, unless a producer in a time zone
+    // east of the store's has written one that lies after the delivery.
     const ExpectedEvent one{{event.id, event.event_no, event.event_type, sent, event.archived},
                             std::min(event.create_time, sent),
                             paths_.of(event),
@@ -138,6 +143,8 @@ class ExpectedEventReader {
 
 }  // namespace
 
+// The format is ten integers, followed by the event's number, topic and type. The first integer makes the archived copy
+// of an event sort before its live one.
 std::string ExpectedEvent::serialized() const {
   const SerializedIntegerFields numbers{event.archived ? 0 : 1,
                                         event.id,
@@ -181,8 +188,9 @@ std::uint64_t read_expected_events(IEventRepository& store, const ReconcileReque
   return request.search.subscription.empty() ? reader.read_events_of_routes() : reader.read_events_of_subscription();
 }
 
-// The stored position covers archived events as well as purged ones. A purge removes archived events by age, so it has
-// not got past the oldest event in the archive.
+// Returns a time after which no purged event was delivered. The metadata entry kGone has the last delivery among the
+// events that were purged or archived, so it may be later than necessary. A purge removes archived events by age, so it
+// has not got past the oldest event in the archive either.
 std::optional<Timestamp> purged_until(IEventRepository& store) {
   detail::IEventWalk* table = event_walk_of(store);
   const std::optional<Timestamp> archived = table != nullptr ? table->oldest_archived() : std::nullopt;

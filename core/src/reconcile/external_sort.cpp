@@ -58,7 +58,7 @@ class ExternalSort::Run {
     return true;
   }
 
-  Entry head;
+  Entry head;  ///< The entry that advance() has read last, which is the smallest one not yet taken.
 
  private:
   using KeyAndValueSizes = std::array<std::uint32_t, 2>;
@@ -84,6 +84,8 @@ void ExternalSort::add(std::string key, std::string value) {
 }
 
 std::optional<ExternalSort::Entry> ExternalSort::next() {
+  // The first call ends the adding. If any run exists, the buffer becomes one too. Otherwise all entries are in the
+  // buffer, which is sorted in descending order so that they can be taken from its back.
   if (!runs_being_read_) {
     if (!runs_by_merge_level_.empty()) spill();
     runs_being_read_.emplace();

@@ -52,6 +52,8 @@ class ReconciliationRun {
   }
 
  private:
+  /// Asks the other side for the expected events in batches. It counts those that have arrived, and puts the others
+  /// into `absent_events_` under their id in hexadecimal digits of fixed width, so that they sort by id.
   void look_up_expected_events() {
     detail::ExternalSort expected;
     result_.undelivered = read_expected_events(store_, request_, paths_, expected);
@@ -77,6 +79,9 @@ class ReconciliationRun {
     }
   }
 
+  /// Returns from which time on the other side's records are complete; an empty result means always. The caller's
+  /// `kept_for` replaces the other side's own estimate. Its maximum says that nothing is ever deleted, which is
+  /// believed unless a deletion is on record.
   Coverage coverage() {
     Coverage known = arrivals_.coverage();
     result_.notes = known.notes;
@@ -88,6 +93,10 @@ class ReconciliationRun {
     return {known.complete_from, known.reason + "; if you know how long it keeps them, say so with --kept-for"};
   }
 
+  /// Counts each absent event under the first reason that excuses it, or else as missing. attribute_absent_event()
+  /// (attribution.hpp) infers from the routes and from the arrivals whether the event was meant for the other side. An
+  /// event is `forgotten` if the other side may have deleted its record, and `unattributed` if it is archived, so that
+  /// nobody knows whether the subscription was given it.
   void classify_absent_events(const Coverage& known) {
     std::uint64_t forgotten = 0;
     std::uint64_t unattributed = 0;

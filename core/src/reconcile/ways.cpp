@@ -1,6 +1,10 @@
 // Works out by which route or subscription each event has left the store, for a reconciliation with a receiver (the
 // "other side"). From the events that did arrive, it collects evidence on whether an absent one was meant for that
 // receiver at all.
+//
+// Events with the same channel, topic and type are of one "kind". A destination's `reach_of` tells from its URL whether
+// an event goes to the other side (`here`) or `elsewhere`. It is empty if the URL names another kind of server,
+// or if no URL can tell, as for an inbox.
 
 #include "reconcile/ways.hpp"
 
@@ -41,6 +45,7 @@ void DeliveryPaths::add_routes(IEventRepository& store, const IArrivals& arrival
   for (const RouteState& route : routes) {
     const auto same = std::ranges::find(configured, route.name, &RouteOptions::name);
     const std::string url = same != configured.end() ? same->url : route.target();
+    // Of a route with a label, the store knows only that label, which has no colon.
     const bool has_url = url.find(':') != std::string::npos;
     destinations_.push_back({route.pattern, has_url, has_url ? arrivals.reach_of(url) : nullptr});
     has_direct_destination_ = has_direct_destination_ || destinations_.back().reach_of;
@@ -55,6 +60,7 @@ DeliveryPath DeliveryPaths::of(const Event& event) {
   path.has_route_and_subscription =
       std::ranges::any_of(subscription_filters_, [&](const SubscriptionFilter& one) { return one.wants_kind(event); });
   if (route == destinations_.size()) return path;
+  // If some route sends directly to the other side's kind of server, routes to other kinds are taken to lead elsewhere.
   if (const Destination& destination = destinations_[route]; destination.reach_of)
     path.reach = destination.reach_of(event);
   else if (destination.has_url && has_direct_destination_)

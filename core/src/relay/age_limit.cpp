@@ -1,5 +1,9 @@
 // Computes how old a claimed event is at least, so that the relay can expire events that are older than their route's
 // max_age. Clock jumps and unknown time zones must never make an event seem older than it is.
+//
+// An age starts when the event was created or became due, whichever is later. A failed attempt overwrites the due time
+// in the row, so the start is remembered in memory for events that go back to the store. If it is forgotten, an event
+// only expires later than it might.
 
 #include "relay/age_limit.hpp"
 
@@ -14,7 +18,8 @@ constexpr std::size_t kMaxRememberedAges = 10'000;
 
 }  // namespace
 
-// The first setting of a clock is left out of the sum, because age_start_of() recognises the times from before it.
+// Detects a step of the clock forward by comparing it with a steady stopwatch, and adds up such steps. The first
+// setting of a clock is left out of the sum, because age_start_of() recognises the times from before it.
 void AgeLimit::observe_clock(Timestamp now, Duration stopwatch) {
   const Duration step = now - stopwatch - clock_at_stopwatch_zero_.value_or(now - stopwatch);
   clock_at_stopwatch_zero_ = now - stopwatch;
@@ -33,6 +38,7 @@ Timestamp AgeLimit::age_start_of(const Event& event, Timestamp now) const {
       trusted_start(std::max(event.create_time, event.next_retry_time.value_or(event.create_time)), time_zone_margin_);
   if (const auto found = age_starts_by_id_.find(event.id); found != age_starts_by_id_.end()) {
     const RememberedAgeStart& known = found->second;
+    // The remembered start is void if the id now belongs to another event, or an operator has retried or resent it.
     if (known.event_create_time == event.create_time && known.event_published_time == event.published_time &&
         known.failed_attempts <= event.retry_count && event.fail_reason != kOlderThanMaxAge)
       start = std::min(start, trusted_start(known.start, Duration{0}));
@@ -53,6 +59,7 @@ void AgeLimit::record_settlement(const Event& event, const Settlement& settlemen
   age_starts_by_id_.insert_or_assign(event.id, known);
 }
 
+// A start from before the last step of the clock is moved forward by all steps, but not beyond the end of the last one.
 Duration AgeLimit::age_of(const Event& event, Timestamp now) const {
   const Timestamp start = age_start_of(event, now);
   return now - (start < last_clock_jump_to_ ? std::min(start + total_clock_jump_, last_clock_jump_to_) : start);

@@ -54,13 +54,15 @@ class BatchDeadlineSender final : public ForwardingSender {
     }
   }
   BegunEvent* begin_follower(BegunEvent& last) override { return limited(ForwardingSender::begin_follower(last)); }
+  /// Sets the delivery's budget to the time that the batch has left, and notes if earlier ones have cut it short.
   BegunEvent* limited(BegunEvent* delivery) {
     if (delivery == nullptr) return nullptr;
     delivery->budget = std::max(Duration{0}, batch_deadline_ - steady_time());
     if (has_any_delivery_ended_ && delivery->budget < timeout_) deliveries_with_short_timeout_.insert(delivery);
     return delivery;
   }
-  // An event that fails only because earlier ones have used up the time gets another chance as the first of a batch.
+  // A delivery that had less than the full timeout and failed at the batch's deadline (within 2% of its budget) may
+  // have failed only for lack of time. It loses no attempt, and gets another chance in a later batch.
   void end(BegunEvent& delivery, Outcome outcome) override {
     has_any_delivery_ended_ = true;
     if (outcome.kind == Outcome::Kind::retry && !outcome.retry_after &&
@@ -76,8 +78,8 @@ class BatchDeadlineSender final : public ForwardingSender {
   std::set<const BegunEvent*>
       deliveries_with_short_timeout_;  ///< The deliveries that got less time than the transport's timeout.
   EndpointFields endpoint_fields_{shared_by()};
-  std::set<Endpoint> unavailable_endpoints_;  ///< The endpoints that were found unavailable.
-  std::set<Endpoint> answering_endpoints_;
+  std::set<Endpoint> unavailable_endpoints_;
+  std::set<Endpoint> answering_endpoints_;  ///< The endpoints that have accepted, failed or rejected an event.
   bool is_destination_down_{false};
   int ambiguous_failure_streak_{0};
 };
@@ -94,7 +96,8 @@ std::vector<Outcome> deliver_batch(ISender& sender, std::span<const Event> event
   try {
     do {
       limited.advance(window, kInterruptLook);
-      // The sender may have no free slot to ask for, while others that it shares them with hang.
+      // At a pause, the waiting events end here as not attempted. The sender may never ask for them, since it has no
+      // free slot while other senders that share its slots hang.
       if (is_delivery_paused()) window.give_back();
       (void)window.release_overdue_events();
     } while (window.end_send_round().has_events_left);

@@ -1,6 +1,11 @@
 // Applies flow control to a destination with several endpoints, such as one URL for each topic. It keeps one
 // FlowControl for the whole destination and one for each endpoint, passes outcomes to them, and combines their limits
 // for the next claim.
+//
+// With only one FlowControl, a broken endpoint would hold up the healthy ones. With only those of the endpoints, a host
+// that is down would be probed once for each of them. So the whole destination holds events back for trouble at its
+// endpoints only when many of them fail at once. Endpoints that fail, are limited or are slow are listed as
+// "unhealthy", and claims and views visit only those.
 
 #include "relay/destination_flow.hpp"
 
@@ -47,6 +52,7 @@ FlowControl& DestinationFlow::flow_control_for(const Event& event, const Outcome
   return own != nullptr ? *own : whole_destination_;
 }
 
+// Returns nullptr if too many endpoints are unhealthy. If too many healthy ones are remembered, it forgets them all.
 DestinationFlow::EndpointStates::value_type* DestinationFlow::find_or_add_endpoint(const Endpoint& endpoint) {
   if (const auto found = endpoints_.find(endpoint); found != endpoints_.end()) return &*found;
   if (unhealthy_endpoints_.size() == kMaxTrackedEndpoints) return nullptr;
@@ -69,6 +75,10 @@ FlowControl* DestinationFlow::open(const FailureUnit& unit) {
   return &one->second.flow;
 }
 
+// Passes the outcome first to the event's endpoint, and then to the whole destination. FlowControl::cancel() stands in
+// where an outcome says nothing about one of them, and only frees its probe. An `unavailable` that names an endpoint is
+// not held against the whole: if the endpoint has answered, that even shows that the host is up. If it was silent
+// (Outcome::maybe_all), the whole gets an ambiguous failure once enough endpoints have begun to fail.
 void DestinationFlow::record(const Event& event, const Outcome& outcome, const DeliveryStart& tried, std::size_t load,
                              SequencedTime now, const FlowSettings& settings, std::optional<FailureWeight> weight) {
   const bool is_delivered = outcome.kind == Outcome::Kind::delivered;
@@ -113,6 +123,8 @@ void DestinationFlow::record(const Event& event, const Outcome& outcome, const D
   whole_destination_.record(event, silence, tried, now, settings, weight);
 }
 
+// While only a few endpoints fail, their own FlowControl holds back their retries, and the whole must not hold back
+// those of all others.
 FlowSettings DestinationFlow::settings_for_whole_destination(FlowSettings settings) const noexcept {
   if (endpoint_fields_.any() && newly_failing_endpoints_ < kMinFailingEndpointsForOutage)
     settings.probing.while_failing = false;
@@ -139,6 +151,9 @@ void DestinationFlow::try_now(Timestamp now) {
   ++eased_limit_count_;
 }
 
+// Returns how many events the next claim may take for each unhealthy endpoint: the lowest of its limits, less what the
+// worker already holds for it (`use`). An endpoint with a delivery that has long been in flight is first marked as
+// slow. The same pass takes the endpoints that have recovered off the unhealthy list.
 std::shared_ptr<const EndpointLimits> DestinationFlow::endpoint_limits_for_claim(std::size_t batch,
                                                                                  const WindowOccupancy& use,
                                                                                  Timestamp now) {
@@ -156,7 +171,7 @@ std::shared_ptr<const EndpointLimits> DestinationFlow::endpoint_limits_for_claim
     if (!flow.is_healthy_and_unlimited() && !flow.run() &&
         now - std::max(entry.last_outcome_at, flow.next_try({})) > kForgetIdleEndpointAfter)
       entry.flow = {};
-    // At its concurrency, as many again may wait for a slot.
+    // Twice the concurrency lets one event wait for each that is in flight.
     std::size_t most =
         std::min({flow.claim_limit(now), flow.starts_allowed_within(use.prefetch_horizon),
                   flow.concurrency() == kUnlimited ? kUnlimited : 2 * flow.concurrency(),
@@ -164,7 +179,8 @@ std::shared_ptr<const EndpointLimits> DestinationFlow::endpoint_limits_for_claim
     const auto held = use.endpoints.find(one->first);
     if (most != kUnlimited && held != use.endpoints.end()) most -= std::min(most, held->second.events);
     if (most != kUnlimited) limits.most.emplace(one->first, most);
-    // A probe is no recovery: a store that searched its backlog anew for each probe would never get to the end of it.
+    // When this count rises, the store searches its backlog anew for events that it has skipped. A probe does not raise
+    // it, or the store would start over for each probe and never get to the end of the backlog.
     if (std::exchange(entry.last_claim_limit, most) < most && !flow.is_probing()) ++eased_limit_count_;
     entry.is_in_unhealthy_list = !flow.is_healthy_and_unlimited() || now < entry.slow_until || entry.is_reported_down ||
                                  entry.is_reported_failing;
@@ -207,7 +223,8 @@ PausedEndpoint DestinationFlow::as_paused_endpoint(const EndpointStates::value_t
           entry.flow.next_try(settings) - settings.clock_offset, entry.error};
 }
 
-// Without a preset, only the whole is called failing.
+// An endpoint is reported as failing only with the probing flags that a preset turns on (see flow_control.hpp).
+// Otherwise only the whole destination can be.
 void DestinationFlow::report_changes(EndpointBreakers::News& news, const FlowSettings& settings) {
   for (auto* const one : unhealthy_endpoints_) {
     EndpointState& entry = one->second;

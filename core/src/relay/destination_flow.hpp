@@ -18,8 +18,8 @@ struct WindowOccupancy {
   std::size_t slots{kUnlimited};
   std::size_t retries{0};
   Duration prefetch_horizon{0};  ///< The window claims the work for this much time in advance.
-  std::size_t slow_endpoint_limit{
-      0};  ///< The most events that the window may hold for one slow endpoint; 0 for no limit.
+  /// The most events that the window may hold for one slow endpoint; 0 for no limit.
+  std::size_t slow_endpoint_limit{0};
   std::map<Endpoint, EndpointOccupancy> endpoints{};
 };
 
@@ -57,11 +57,12 @@ class DestinationFlow {
                                                                                 Timestamp now);
   [[nodiscard]] std::shared_ptr<const RetryLimits> retry_limits_for_claim(const WindowOccupancy& use, Timestamp now,
                                                                           const FlowSettings& settings);
-  /// Returns the settings as they hold for the whole.
+  /// Returns the settings for the FlowControl of the whole destination. While only a few endpoints fail, they keep it
+  /// from holding back the retries of all endpoints.
   [[nodiscard]] FlowSettings settings_for_whole_destination(FlowSettings settings) const noexcept;
   /// As in FlowControl. An endpoint's trouble counts only while no other has delivered since it began.
   [[nodiscard]] bool yields_to_other_relays(Timestamp now, const FlowSettings& settings) const;
-  /// Returns the next time at which a claim may take more, or has a condition to end.
+  /// Returns when a claim is next worth making: a pause ends, retries may go, or a condition `down` expires.
   [[nodiscard]] std::optional<Timestamp> next_probe(Timestamp now, const FlowSettings& settings) const;
 
   /// Adds to `news` the endpoints that have gone down, begun to fail or recovered since the last call.
@@ -94,11 +95,11 @@ class DestinationFlow {
   EndpointStates endpoints_;
   /// The endpoints that fail, are limited or are slow. Claims and views visit only these.
   std::vector<EndpointStates::value_type*> unhealthy_endpoints_;
-  std::size_t newly_failing_endpoints_{
-      0};  ///< The number of endpoints that have begun to fail since the last delivery to any.
+  /// The number of endpoints that have begun to fail since the last delivery to any.
+  std::size_t newly_failing_endpoints_{0};
   bool has_any_delivery_failed_{false};
-  std::uint64_t eased_limit_count_{
-      0};  ///< Rises when a limit is eased, so that the store reconsiders events that it skipped.
+  /// Rises when a limit is eased, so that the store reconsiders events that it skipped.
+  std::uint64_t eased_limit_count_{0};
   /// When an endpoint went down, if all outcomes since then were `unavailable`.
   std::optional<Timestamp> unavailable_since_;
 };

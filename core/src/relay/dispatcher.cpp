@@ -1,6 +1,11 @@
 // The part of a relay between the store and the routes. It sizes each claim by what the routes can take, puts the
 // claimed events into each route's window (its buffer of events being delivered), and collects their outcomes as
 // settlements (the changes to record in the store).
+//
+// A relay calls admit() before a claim, take() with the claimed events, and collect() for the outcomes. Each route's
+// "gate" (its flow control and rate limit) gives admit() a "pass", a permit for a number of events. There are two ways
+// to send: either another thread calls deliver() while the relay goes on claiming, or take() sends the events itself
+// and returns when all have ended.
 
 #include "relay/dispatcher.hpp"
 
@@ -56,6 +61,9 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
   const auto has_transport = [](const Route& route) { return route.transport != nullptr; };
   const auto own = std::find_if(routes_.begin(), routes_.end(), has_transport);
   const bool is_of_subscription = !store_clock_;
+  // A subscription always sends on another thread. A relay does if its caller offers one (`on_work`) and it has just
+  // one transport, which either has a sender for concurrent deliveries or is to overlap its batches. The windows then
+  // tell the time by the stopwatch, and otherwise by the store's clock.
   delivers_on_other_thread_ =
       is_of_subscription || (options_.on_work && std::count_if(routes_.begin(), routes_.end(), has_transport) == 1 &&
                              (options_.overlap || own->transport->window_sender() != nullptr));
@@ -65,7 +73,8 @@ Dispatcher::Dispatcher(std::vector<Route> routes, RelayOptions options, std::fun
       delivers_on_other_thread_ ? options_.stopwatch : [this] { return store_clock_().time_since_epoch(); },
       delivers_on_other_thread_ && options_.on_outcomes};
   for (Route& route : routes_) {
-    // A program's own store, or its wrapper, would let events die after the first few waits of such a policy.
+    // A policy with its own number of attempts needs a store that can raise an event's limit. In a custom store that
+    // can't, events would die after the policy's first few short delays, so five attempts are spread over days instead.
     if (route.retry.attempts() != 0 && !store.holds_retries) route.retry = RetryPolicy::parse(kFiveAttemptRetryPolicy);
     outcome_settlers_.emplace_back(
         route, outcome_settlers_.size(),
@@ -97,6 +106,9 @@ void Dispatcher::set_next_due(StepResult& result, Timestamp now) {
   }
 }
 
+// Gets a pass from each route's gate, and narrows the request to what the passes allow. Routes that take nothing stay
+// in the request, so that their events do not fall to a later route. The claim is a probe if all routes that take
+// anything are down and take one event.
 Dispatcher::Passes Dispatcher::admit(ClaimRequest& request, Timestamp now) {
   Passes passes(routes_.size());
   std::size_t most = 0;
@@ -152,6 +164,8 @@ std::vector<std::vector<Event>> Dispatcher::split_by_route(std::vector<Event> cl
   return by_route;
 }
 
+// Hands the claimed events to their routes' windows. Events that can't be sent now are released, which gives them back
+// to the store without costing an attempt. Returns whether another thread must now call deliver().
 bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, PendingSettlements& done) {
   const Timestamp started = std::min(claimed.front().last_publish_time.value_or(now), now);
   const std::size_t count = claimed.size();
@@ -175,6 +189,7 @@ bool Dispatcher::take(std::vector<Event> claimed, Passes passes, Timestamp now, 
     events.resize(std::min(events.size(), passes[at].events()));
     if (events.empty()) continue;
     raise_attempt_limits(routes_[at], events);
+    // The budget runs from the claim, as the lease does, so it is shorter for each route that has had to wait.
     const Duration left = options_.delivery_budget - std::max(Duration{0}, now - started);
     needs_delivery = windows_[at].add(std::move(events), std::move(passes[at]), now, left);
     if (delivers_on_other_thread_) continue;
@@ -227,6 +242,8 @@ bool Dispatcher::must_release_to_isolate_suspect(const std::vector<std::vector<E
   return false;
 }
 
+// An event that is claimed in vain costs two writes. So each such event lowers the bound on the size of claims by 1,
+// and collect_from() raises it by a half for each event that was sent.
 void Dispatcher::release(const Event& event, PendingSettlements& done) {
   done.release(event);
   --adaptive_claim_limit_;
@@ -239,6 +256,7 @@ void Dispatcher::collect(Timestamp now, PendingSettlements& done) {
 void Dispatcher::collect_from(std::size_t route, Timestamp now, PendingSettlements& done) {
   const std::size_t count = windows_[route].window().load().ended;
   if (count == 0) return;
+  // The window has a clock of its own. Adding `zero` to one of its times gives the store's time.
   const Timestamp zero = now - windows_[route].window().time();
   done.settlements.reserve(done.settlements.size() + count);
   done.origins.reserve(done.origins.size() + count);

@@ -46,8 +46,9 @@ class Dispatcher {
   [[nodiscard]] std::size_t held();
   /// Adds a settlement for each event that has ended.
   void collect(Timestamp now, PendingSettlements& done);
-  // As in Relay.
+  /// Runs the sender for up to `wait`, where another thread does that. Returns whether it must be called again.
   [[nodiscard]] bool deliver(Duration wait);
+  /// Returns in how long the window needs a step of the relay, or nullopt if it needs none before `on_outcomes`.
   [[nodiscard]] std::optional<Duration> step_due_in();
 
   /// Counts an attempt against an event whose lease has run out, so that one which crashes its relay ends up dead. If
@@ -72,7 +73,7 @@ class Dispatcher {
   /// Takes out the events that are older than the route's max_age, and cancels them.
   void cancel_too_old(std::size_t route, std::vector<Event>& events, Timestamp now, PendingSettlements& done);
   /// Returns whether the whole claim must be released unsent, because one of its events may crash the relay (see
-  /// is_suspect()) and would not be delivered alone.
+  /// is_crash_suspect()) and would not be delivered alone.
   [[nodiscard]] bool must_release_to_isolate_suspect(const std::vector<std::vector<Event>>& by_route,
                                                      std::size_t claimed, Passes& passes, Timestamp now);
   /// Raises each event's limit of attempts to that of the route's retry policy, if the event has the column's default.

@@ -22,7 +22,8 @@ inline constexpr std::size_t kLongFailureStreak = 16;
 inline constexpr Duration kMinOutageDuration = 1s;
 /// A pause is the trouble so far divided by this, so it lengthens an outage by a fifth at most.
 inline constexpr int kOutageToPauseRatio = 5;
-inline constexpr Duration kMaxHonoredRetryAfter = 24h;  ///< A daily quota asks for no more, and a wrong date does.
+/// A longer Retry-After is cut to this. Even a daily quota needs no more, so it probably comes from a wrong date.
+inline constexpr Duration kMaxHonoredRetryAfter = 24h;
 /// The number of retries that are sent after each pause. It is above 1, so that a few bad events can't keep the good
 /// ones waiting.
 inline constexpr std::size_t kRetriesAfterEachPause = 5;
@@ -77,8 +78,8 @@ inline constexpr double kMaxLimitGrowthPerRoundTrip = 0.3;
 /// A cut lowers the rate at least to twice the last second's deliveries. Those may be few only because little was sent,
 /// so this shortcut stops at this many deliveries a second.
 inline constexpr double kMinRateAfterSteepCut = 30;
-inline constexpr double kMinRatePerSecond =
-    1;  ///< Only answers raise a rate, so a lower one would take too long to recover.
+/// The rate is never cut below this. Only answers raise a rate, so a lower one would take too long to recover.
+inline constexpr double kMinRatePerSecond = 1;
 /// An endpoint that has delivered nothing for this long is not limiting the rate, but has an outage or a series of bad
 /// events. Its rate limit is then dropped.
 inline constexpr Duration kRateLimitExpiresAfter = 5s;
@@ -92,6 +93,8 @@ inline constexpr std::size_t kToleratedTimeoutsPerSlot = 4;
 /// After the load has brought an endpoint down, its concurrency does not rise for this multiple of the outage's length.
 inline constexpr int kFreezeToOutageRatio = 10;
 inline constexpr Duration kLongestConcurrencyFreeze = 1min;
-inline constexpr int kRecoveryRoundTrips = 10;  ///< In so many round trips, doubling reaches any load.
+/// An endpoint has "just recovered" for kMinOutageDuration and this many round trips after an outage. In so many, the
+/// doubling of claims reaches any load.
+inline constexpr int kRecoveryRoundTrips = 10;
 
 }  // namespace waybill::flow_constants

@@ -1,6 +1,10 @@
 // Implements one endpoint's flow control: when to pause and probe it, how far to cut its rate and concurrency, and what
 // a failure costs the event. A "refusal" is an answer such as 429 that costs no attempt, and a "run" is the failures
 // since the last delivery. The top of flow_control.hpp has the rules, explains "preset", and follows a 429 to its end.
+//
+// `tried` describes the start of the delivery whose outcome has come. Moments have rising sequence numbers, so
+// `tried.begun.number > pause_start_seq_` means that the request was sent after the pause began. An outcome is
+// `in_doubt` if it may concern only its event, and `never_counts` marks a refusal. Presets set the `probing` flags.
 
 #include "relay/flow_control.hpp"
 
@@ -39,8 +43,6 @@ Duration retry_after_of(const Outcome& outcome) {
 
 }  // namespace
 
-// What may go
-
 std::size_t FlowControl::claim_limit(Timestamp now) const noexcept {
   if (now < pause_end_ || now < probe_deadline_) return 0;
   return is_probing() ? 1 : ramp_claim_size_;
@@ -71,8 +73,8 @@ std::size_t FlowControl::take_retry_allowance(std::size_t slots, std::size_t hel
   return quarter - std::min(quarter, held) + std::exchange(earned_retry_credits_, 0);
 }
 
-// A receiver that is far behind answers nothing in time, so no delivery can reveal its queue. Long streaks of timeouts
-// therefore lower the concurrency too.
+// A receiver that is far behind answers nothing in time, so no delivery can reveal its queue. Beyond the tolerated
+// timeouts for each slot, the concurrency therefore also falls in inverse proportion to their streak.
 std::size_t FlowControl::concurrency() const noexcept {
   std::size_t most = concurrency_ == kNoLimit ? kUnlimited : static_cast<std::size_t>(concurrency_);
   if (timeout_streak_ / kToleratedTimeoutsPerSlot > sender_slots_)
@@ -80,7 +82,7 @@ std::size_t FlowControl::concurrency() const noexcept {
   return std::max<std::size_t>(most, 1);
 }
 
-// A receiver that is down may have crashed under a burst, and the next one would crash it before its first answer.
+// A receiver that is down may have crashed under a burst, so a slow start keeps the next burst from crashing it again.
 bool FlowControl::has_room(std::size_t under_way, Timestamp now) const noexcept {
   return under_way < concurrency() && (under_way < slow_start_limit_ || now >= slow_start_until_);
 }
@@ -94,8 +96,6 @@ bool FlowControl::yields_to_other_relays(Timestamp now, const FlowSettings& sett
   return (down_since_ && claim_limit(now) == 0) ||
          ((down_since_ || failure_streak_ >= kLongFailureStreak) && next_retries_at(now, settings));
 }
-
-// What happens
 
 void FlowControl::begin(const Event& event, bool is_alone, Timestamp now, const FlowSettings& settings) noexcept {
   probe_due_since_.reset();
@@ -158,6 +158,7 @@ void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, 
   decaying_deliveries_ = recent_deliveries(now.time) + 1;
   last_delivery_ = now;
   min_latency_since_idle_ = std::min(min_latency_since_idle_, took);
+  // The concurrency is cut only if the request has queued, and took more than twice as long as the quickest one.
   if (!has_queued_at_receiver(tried, settings) || took <= 2 * min_latency_since_idle_)
     raise_limits(tried, now.time);
   else if (tried.begun.number > concurrency_cut_seq_)
@@ -165,8 +166,8 @@ void FlowControl::note_delivery(const Event& event, const DeliveryStart& tried, 
   latest_success_start_ = std::max(latest_success_start_, tried.begun.time);
   if (is_retry(event)) earned_retry_credits_ += 2;
   if (!refused_events_.empty() && refused_events_.erase(event.id) != 0) refused_delivered_seq_ = now.number;
-  end_run(is_failure_run_stored_ ? now.time + 1us
-                                 : runs_ended_before_);  // A test's clock may not have moved since the run began.
+  // The microsecond ends a stored run even if the clock, as in a test, has not moved since the run began.
+  end_run(is_failure_run_stored_ ? now.time + 1us : runs_ended_before_);
 }
 
 void FlowControl::note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried,
@@ -178,7 +179,7 @@ void FlowControl::note_failure(const Event& event, const Outcome& outcome, const
   if (is_failed_attempt(outcome) && !has_timed_out) raise_limits(tried, now.time);
   if (outcome.overloaded && retry_after_of(outcome) <= kMaxRetryAfterForRateCut)
     note_overload(is_event_specific ? repeated_refusals_of(event) : 0, tried, now);
-  // A queue that has outgrown the timeout shows no more, but must still be given the time to shrink.
+  // Once the receiver's queue outlasts the timeout, no delivery reveals it. So cuts go on until something is delivered.
   const bool is_still_behind = concurrency_ != kNoLimit && last_delivery_.number < tried.begun.number;
   if (has_timed_out && (is_still_behind || has_queued_at_receiver(tried, settings)) &&
       tried.begun.number > concurrency_cut_seq_)
@@ -212,7 +213,7 @@ bool FlowControl::track_refusal(const Event& event, const Outcome& outcome, Sequ
   refused.not_before = {};
   refused.is_deferred = ++refused.failures == refused.defer_at_failures || is_slow;
   if (refused.failures == refused.defer_at_failures) refused.defer_at_failures *= kProbesBeforeDeferral;
-  const bool is_alone = std::exchange(refused.outages, outage_count_) == outage_count_;
+  const bool is_alone = std::exchange(refused.outages, outage_count_) == outage_count_;  // No outage in between.
   // If another refused event has been delivered since, the overload hits events by chance, and not this one alone.
   if (is_first || (outcome.overloaded && refused_delivered_seq_ > before)) return false;
   // If nothing else was sent, an event that was already refused alone is still taken to be. That applies only to
@@ -235,6 +236,7 @@ void FlowControl::count_ambiguous_failure(const Event& event, const Outcome& out
   if (outcome.retry_after)
     retry_after_end_ =
         std::max(retry_after_end_, refused_events_[event.id].not_before = now.time + retry_after_of(outcome));
+  // Only a long streak of refusals pauses new events too. Each pause lets a larger round through before the next.
   if (!outcome.never_counts || ambiguous_failures_ < std::max(kLongFailureStreak, refusals_to_pause_)) return;
   refusals_to_pause_ = std::min(kProbeBatchGrowth * ambiguous_failures_, ambiguous_failures_ + kMaxProbeBatchSize);
   pause_end_ = std::max(now.time + pause(now.time, settings), retry_after_end_);
@@ -285,8 +287,6 @@ void FlowControl::try_now(Timestamp now) noexcept {
   for (auto& [id, refused] : refused_events_) refused.not_before = {};
 }
 
-// The limits
-
 /// Returns whether the endpoint was still delivering earlier requests half a timeout after this one began, and has
 /// delivered no clearly later one. A request that is slow by itself is overtaken, or is alone.
 bool FlowControl::has_queued_at_receiver(const DeliveryStart& tried, const FlowSettings& settings) const noexcept {
@@ -305,6 +305,7 @@ void FlowControl::note_overload(unsigned repeats, const DeliveryStart& tried, Se
   if (repeats > 1) rate_ /= kLimitCutFactor;
   if (repeats == 0 && tried.begun.number > last_rate_cut_seq_ && last_delivery_.number > last_rate_cut_seq_) {
     const double recent = recent_deliveries(now.time);
+    // Cut to 70%, or further to twice the last second's deliveries (30 at least), but not below 70% of those.
     const double cut = std::min(kLimitCutFactor * std::min(rate_, max_sender_rate(tried)),
                                 std::max(kMinRateAfterSteepCut, 2 * recent));
     rate_ = std::max({cut, std::min(rate_, kLimitCutFactor * recent), kMinRatePerSecond});
@@ -350,6 +351,9 @@ void FlowControl::begin_possible_outage(const DeliveryStart& tried, SequencedTim
       PossibleOutage{now, was_raised && tried.slots != kUnlimited ? tried.load : 0, now.time - tried.begun.time};
 }
 
+// An answer to a later request ends the possible outage, which counts if it took a second and several failures or a
+// probe. If it began while the load was rising, and an answer soon shows that the events were not at fault
+// (`shows_outage`), the concurrency is cut below that load and frozen for a while.
 void FlowControl::end_possible_outage(bool shows_outage, const DeliveryStart& tried, SequencedTime now) noexcept {
   if (possible_outage_ && tried.begun.number > possible_outage_->begun.number) {
     possible_outage_->length += now.time - possible_outage_->begun.time;
@@ -370,8 +374,6 @@ void FlowControl::report_limits(const std::string& endpoint, std::vector<Endpoin
     limits.push_back(
         {endpoint, static_cast<double>(most) <= concurrency_ - 1 ? "timeouts" : concurrency_reason_, most});
 }
-
-// What a failure costs
 
 // The claim has overwritten the time of the last attempt, so that time is worked out from the due time and the delay.
 bool FlowControl::has_success_since_last_failure(const Event& event, const Outcome& outcome,
@@ -431,8 +433,6 @@ std::optional<Duration> FlowControl::delay_without_attempt(const Event& event, c
   return std::max(retry_after, settings.retry->delay(std::min(event.retry_count, kPoisonEventAttempts - 1), 0));
 }
 
-// The run of failures
-
 void FlowControl::extend_run(const Event& event, const Outcome& outcome, FailureWeight weight, Timestamp now) noexcept {
   FailureRun& run = failure_run_ ? *failure_run_ : failure_run_.emplace(FailureRun{now, now, false, 0, now});
   if (!run.is_failing && !is_retry(event)) {
@@ -445,6 +445,7 @@ void FlowControl::extend_run(const Event& event, const Outcome& outcome, Failure
   }
   has_failed_retry_ = has_failed_retry_ || (is_retry(event) && outcome.kind != Kind::rejected);
   if (weight != FailureWeight::full) return;
+  // The array has room for two ids, so the third different event finds no place and makes the run failing.
   const auto has_room = [&](const auto& id) { return !id || id == event.id; };
   if (auto* const place = std::find_if(first_failed_event_ids_.begin(), first_failed_event_ids_.end(), has_room);
       place != first_failed_event_ids_.end())
@@ -475,8 +476,6 @@ void FlowControl::end_run(std::optional<Timestamp> emptied_at) noexcept {
   next_retry_round_ = {};
   if (emptied_at) failure_streak_ = timeout_streak_ = 0;
 }
-
-// Views
 
 DestinationCondition FlowControl::condition() const noexcept {
   if (down_since_) return DestinationCondition::down;

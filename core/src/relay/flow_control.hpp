@@ -235,7 +235,8 @@ class FlowControl {
   void note_failure(const Event& event, const Outcome& outcome, const DeliveryStart& tried, SequencedTime now,
                     const FlowSettings& settings, std::optional<FailureWeight> weight);
   /// Remembers that the event found the endpoint unavailable. Returns whether the failure is specific to this event: it
-  /// has failed in this way before, and other events were delivered in between.
+  /// has failed in this way before, and other events were delivered in between. `is_slow` says that the failure took
+  /// long, which defers the event at once (see RefusedEvent).
   [[nodiscard]] bool track_refusal(const Event& event, const Outcome& outcome, SequencedTime now, bool is_slow);
   /// Returns how much this failure says about the endpoint, rather than about the event.
   [[nodiscard]] FailureWeight failure_weight_of(const Event& event, const Outcome& outcome,
@@ -266,9 +267,13 @@ class FlowControl {
   /// Cuts the rate after an answer such as 429 or 503. `repeats` is 0 unless the refusal is specific to the event.
   void note_overload(unsigned repeats, const DeliveryStart& tried, SequencedTime now) noexcept;
   [[nodiscard]] double recent_deliveries(Timestamp now) const noexcept;
+  /// Lowers the concurrency to 70% of `load`, or of the present limit if that is lower. `reason` is shown to operators.
   void cut_concurrency(std::size_t load, const char* reason, SequencedTime now) noexcept;
+  /// Raises the rate and the concurrency a little after an answer. A limit that the sender can't reach is dropped.
   void raise_limits(const DeliveryStart& tried, Timestamp now) noexcept;
   void begin_possible_outage(const DeliveryStart& tried, SequencedTime now) noexcept;
+  /// Call it for each answer. `shows_outage` says that this answer puts the earlier failures down to the endpoint and
+  /// not to their events, as when an event that had failed gets one now.
   void end_possible_outage(bool shows_outage, const DeliveryStart& tried, SequencedTime now) noexcept;
   [[nodiscard]] bool has_just_recovered(Timestamp now) const noexcept;
 
@@ -288,8 +293,8 @@ class FlowControl {
   std::size_t timeout_streak_{0};
   Timestamp streak_started_at_{};
   Timestamp last_failure_at_{};
-  Timestamp next_retry_round_{};  ///< When the next round of retries may be sent.
-  std::size_t earned_retry_credits_{0};
+  Timestamp next_retry_round_{};         ///< When the next round of retries may be sent.
+  std::size_t earned_retry_credits_{0};  ///< Extra retries for the next claim: two for each that has succeeded.
   std::unordered_map<std::int64_t, RefusedEvent> refused_events_;  ///< The key is the event's id.
   std::uint64_t refused_delivered_seq_{0};  ///< The SequencedTime::number at which a refused event was last delivered.
   std::optional<FailureRun> failure_run_;
@@ -304,21 +309,21 @@ class FlowControl {
   ProbeReason probe_reason_{ProbeReason::none};
   Duration pause_length_{0};
   Timestamp pause_end_{};
-  std::uint64_t pause_start_seq_{
-      0};  ///< The SequencedTime::number of the pause's start. Requests from before it are no probes.
+  /// The SequencedTime::number of the pause's start. Requests from before it are no probes.
+  std::uint64_t pause_start_seq_{0};
   std::size_t refusals_to_pause_{0};  ///< The number of refusals in a row at which the next pause begins.
   Timestamp retry_after_end_{};
   Timestamp probe_deadline_{};                ///< The probe under way keeps other events out until then at most.
   std::optional<Timestamp> probe_due_since_;  ///< Since then a probe has been due, and no event was sent.
   std::size_t ramp_claim_size_{kUnlimited};   ///< The size of claims after a pause. It doubles with each round trip.
-  std::uint64_t last_ramp_seq_{0};
+  std::uint64_t last_ramp_seq_{0};            ///< When it last doubled. Only a later request doubles it again.
 
   // The limits.
-  double rate_{kNoLimit};  ///< In deliveries a second.
-  std::uint64_t last_rate_cut_seq_{0};
+  double rate_{kNoLimit};               ///< In deliveries a second.
+  std::uint64_t last_rate_cut_seq_{0};  ///< Only a request that began after this can cause another cut.
   Timestamp next_send_at_{};
   double concurrency_{kNoLimit};
-  std::uint64_t concurrency_cut_seq_{0};
+  std::uint64_t concurrency_cut_seq_{0};  ///< Only a request that began after this can cause a cut for queueing.
   const char* concurrency_reason_{""};
   Timestamp concurrency_frozen_until_{};  ///< The concurrency does not rise before then.
   std::size_t sender_slots_{kUnlimited};

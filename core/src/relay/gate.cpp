@@ -1,6 +1,12 @@
 // Implements Gate, which decides how many events a worker may claim for a destination, from its flow control, its rate
 // limit and its pauses. A worker gets that number as a Gate::Pass, and reports the outcomes afterwards. gate_state.hpp
 // has the state and explains LockedGate. Methods that the relay itself does not use are in compat/gate_views.cpp.
+//
+// A LockedGate holds the gate's mutex, and works in the flow control's own time, which never goes back. whole() is the
+// flow control of the whole destination. `shared_` is common to all stores that deliver there, and `own_` is this
+// store's. While the destination is probed or its claims ramp up, a pass is "exclusive": other workers get none until
+// it has an outcome, is given back or times out. A "probe interval" is set for a destination that has stayed down for
+// `pause_after`, and admits one event in each interval.
 
 #include <algorithm>
 
@@ -30,6 +36,7 @@ bool is_whole_destination_outage(const Outcome& one) { return one.kind == Kind::
 
 }  // namespace
 
+// If the store's clock was set back, the offset grows by that step, so that the result goes on from the latest time.
 Timestamp LockedGate::flow_time_from_store_time(Timestamp now) noexcept {
   if (const Duration behind = shared_.latest.time - (now + settings_.clock_offset);
       behind > kMaxClockSkewBetweenWorkers)
@@ -52,7 +59,8 @@ std::optional<Timestamp> LockedGate::probe_interval_end(Timestamp now) const noe
 Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Timestamp now) {
   const std::size_t allowed = max_events_per_pass(now);
   if (gate_.is_paused() || (allowed != kUnlimited && now < shared_.exclusive_pass_until)) return {};
-  // Another store's probe may have ended the outage. A bad event would then spoil the same batch again and again.
+  // After a refused batch, this store sends a single event first. Another store's probe may have ended the outage, and
+  // if a bad event of this store caused it, that event would spoil a whole batch again and again.
   if (gate_.own_->was_last_batch_refused) most = std::min<std::size_t>(most, 1);
   Gate::Pass pass;
   pass.events_ = std::min({most, allowed, shared_.rate.available(now)});
@@ -74,6 +82,8 @@ Gate::Pass LockedGate::admit(std::size_t most, const WindowOccupancy& use, Times
   return pass;
 }
 
+// Tries to make the pass exclusive, for an event that may crash the relay, and returns whether it is. In either case
+// the next few passes are for one event each.
 bool LockedGate::isolate(Gate::Pass& pass, Timestamp now) {
   shared_.single_event_passes_left = kSingleEventClaimsAfterCrash;
   if (pass.events_ == 0 ||
@@ -93,6 +103,8 @@ Timestamp LockedGate::next_time(Timestamp now) {
   return shared_.rate.next_time(now);
 }
 
+// Charges the tried events to the pass, and returns what has changed since the last report. The flow control must have
+// recorded the outcomes already. Each failed probe raises outages(), and so is reported as `down` again.
 Gate::Report LockedGate::account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now) {
   Gate::Report report;
   const auto tried = static_cast<std::size_t>(std::count_if(outcomes.begin(), outcomes.end(), is_tried));
@@ -113,6 +125,8 @@ Gate::Report LockedGate::account_outcomes(Gate::Pass& pass, std::span<const Outc
   return report;
 }
 
+// Updates the last error and the share of successes. `recent_failures` is a ring with one bit for each of the last 100
+// attempts, which is set for a failure.
 Gate::Attempts LockedGate::count_attempts(std::span<const Outcome> outcomes, Timestamp now) {
   auto& recent = shared_.recent_failures;
   const bool had_no_failures = recent.none();
