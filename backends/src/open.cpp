@@ -55,6 +55,8 @@ bool is_first_init(const Url& url) {
   return paths.insert(url.path).second;
 }
 
+/// Opens one connection in `first_mode` and closes it again, which creates or checks the tables and reports errors
+/// early. The Store that it returns opens each further connection in the mode of `context`.
 Store make_store_from_url(std::string_view text, OpenContext context, OpenMode first_mode) {
   const auto log = std::make_shared<BufferedStoreLog>();
   if (!context.log) context.log = [log](LogLevel level, std::string_view line) { log->write(level, line); };

@@ -1,5 +1,8 @@
 // Implements LogTables, the set of tables that one source follows through a database's log: either the table of its
 // mapping, or all tables that match the pattern in the option `tables`.
+//
+// The "mapping" says which column gives which field of an event. Each table of a pattern is named SCHEMA.TABLE here. A
+// source without a pattern has a single table, whose name here is the empty text.
 
 #include "log/log_tables.hpp"
 
@@ -17,6 +20,7 @@ LogTables::LogTables(backends::Statements& statements, const LogOptions& options
       pattern_(options.given.text("tables")) {
   schema_ = backends::first_text(statements_.get(server_.current_schema_query)).value_or("");
   if (!pattern_.empty() && pattern_.find('.') == std::string::npos) pattern_.insert(0, schema_ + '.');
+  // Throws at once if no table fits the mapping.
   (void)any_table();
 }
 
@@ -35,6 +39,7 @@ bool LogTables::is_listed_in(const char* option, const std::string& name) const 
   return std::ranges::any_of(patterns_in_option(option), [&](const std::string& one) { return glob_match(one, name); });
 }
 
+// The server narrows the list by a LIKE on the table's name alone. fits() then applies the exact pattern.
 std::vector<std::string> LogTables::matching_table_names() {
   if (pattern_.empty()) return {""};
   std::string like = pattern_.substr(pattern_.find('.') + 1);
@@ -47,6 +52,7 @@ std::vector<std::string> LogTables::matching_table_names() {
   return all;
 }
 
+// Returns the matching tables that are not suspended, and of those only the members, if the server has any of them.
 std::vector<std::string> LogTables::names() {
   std::vector<std::string> all = matching_table_names();
   std::erase_if(all, [&](const std::string& name) { return suspended_.contains(name); });
@@ -74,6 +80,8 @@ LogTable& LogTables::at(const std::string& name) {
   return found != tables_.end() ? found->second : reload_table(name);
 }
 
+// The log may still have rows of a table that has been dropped since. Its definition can't be read any more, so that of
+// another matching table is used under its name.
 LogTable& LogTables::reload_table(const std::string& name) {
   std::optional<LogTable> table;
   try {

@@ -34,7 +34,7 @@ class LogTables {
   [[nodiscard]] std::string qualified(const std::string& name);
   /// Returns whether a source with this label() follows the table of that name.
   [[nodiscard]] bool covers(const std::string& label, const std::string& name);
-  /// Says which table had the empty name before there was a pattern.
+  /// Names the table that the source followed alone, under the empty name, before it was given a pattern.
   void set_former_single_table(std::string name) { former_single_table_ = std::move(name); }
   /// Translates a name that was saved before the source changed from a single table to a pattern, or back.
   [[nodiscard]] std::string current_name_of(const std::string& name);
@@ -63,6 +63,9 @@ class LogTables {
   std::string schema_;  ///< The connection's default schema.
   std::string pattern_;
   std::string former_single_table_;
+  /// Copies of LogPosition::members and LogPosition::suspended, of which only the keys are used. The members are the
+  /// matching tables that the reader has accepted. A suspended table matches too, but its rows are not sent, as when it
+  /// looks like a backup of the outbox (see log_members.cpp).
   std::map<std::string, std::uint64_t> members_;
   std::map<std::string, std::uint64_t> suspended_;
   std::map<std::string, backends::Statements> statements_by_database_;

@@ -1,5 +1,9 @@
 // Reads and writes the position record: a copy of a log reader's position that stays with the followed database, as a
 // row of its table waybill_log_position, or else in the file that the option `position_file` names.
+//
+// The row's key is the source's "slot", the name that identifies it. text_ is the record as it was last read or
+// written. An update succeeds only if the row still has that text, so a reader that another has replaced can't
+// overwrite its successor's record. The statements that write are the server's own, and come in `sql_`.
 
 #include "log/position_record.hpp"
 
@@ -91,7 +95,11 @@ std::string PositionRecord::write(LogPosition position) {
   return {};
 }
 
-// A read-only server may let an administrator write, but would then have a transaction that its primary lacks.
+// Inserts or updates the row, and creates the table if necessary. Returns why this server or account does not allow
+// that, or an empty text on success.
+//
+// Nothing is written to a read-only server, even if it would let an administrator do so, because it would then have a
+// transaction that its primary lacks.
 std::string PositionRecord::write_row(const std::string& text) try {
   constexpr const char* kReadOnly = "the server is read-only";
   backends::Statements& statements = connection_.statements();

@@ -5,6 +5,8 @@
 // a lower key that was committed late, and sending the whole table would repeat every event. So the summary keeps a
 // count and a checksum for each of a few ranges of rows. A range is skipped only if the table's rows in it give the
 // same count and checksum. The other ranges are sent again.
+//
+// Rows are assigned to ranges by their "rank": a number taken from the row, preferably from a rising key or a time.
 
 #include <algorithm>
 #include <cstdint>
@@ -30,6 +32,7 @@ class ReadRowsSummary {
 
   void add(RankedFingerprint row) {
     lowest_rank_ = empty() ? row.rank : std::min(lowest_rank_, row.rank);
+    // A rank above all others extends the last range, or begins a new one if that has enough rows.
     if (empty() || row.rank > ranges_.back().last) {
       if (empty() || ranges_.back().tally.count >= kMinRowsPerRange) begin_range();
       ranges_.back().last = row.rank;
@@ -37,6 +40,7 @@ class ReadRowsSummary {
     ranges_[range_of(row.rank)].tally.add(row);
   }
 
+  /// Returns the lowest rank, followed by a word `LAST:COUNT:SUM` for each range. The sum is in hexadecimal.
   [[nodiscard]] std::string text() const {
     std::string words = std::to_string(lowest_rank_);
     for (const auto& [last, tally] : ranges_)

@@ -11,8 +11,13 @@
 namespace waybill::logs {
 namespace {
 
-/// A reference has these words: the source, `delayed` or `due`, the row's fingerprint, its table, and its key's parts.
-/// The fingerprint of a delayed row is followed by the members of DelayedRow, each behind a slash.
+/// The parts of a reference that a lookup needs. They point into its text, which has one of these forms:
+/// - `SOURCE due[%%HOME] FINGERPRINT TABLE KEY…` for an event that was due when it was read;
+/// - `SOURCE delayed FINGERPRINT/DUE/WRITTEN[/FILE][%%HOME] TABLE KEY…` for a delayed one.
+///
+/// The fingerprint is a hash of the row, which tells it from a later row with the same key. DUE, WRITTEN and FILE are
+/// the members of DelayedRow, and together make up `delay`. HOME is LogEvent::home, the namespace of the event's
+/// number. The table and each part of the key are encoded by encode_word().
 struct Reference {
   std::size_t index;  ///< Its place among those that were asked for.
   std::string_view fingerprint;
@@ -84,7 +89,9 @@ struct FoundRow {
 };
 using FoundRows = std::map<std::string, FoundRow, std::less<>>;
 
-/// Returns a SELECT without a WHERE clause, for read_rows_by_key(). Unless `filters` is set, each row counts as wanted.
+/// Returns a SELECT without a WHERE clause, for read_rows_by_key(). Two columns follow those of the table. The first is
+/// 1 if the row is still an event by the table's condition, and always 1 unless `filters` is set. The second names the
+/// file that stores the row, and is NULL on a server that can't tell.
 std::string select_for_lookup(LogTable& table, bool filters) {
   const std::string condition = !filters || table.condition().empty() ? "1 = 1" : table.condition();
   const std::string_view file = table.server().row_file_expression;
@@ -92,7 +99,7 @@ std::string select_for_lookup(LogTable& table, bool filters) {
       {{"CASE WHEN " + condition + " THEN 1 ELSE 0 END", {}}, {file.empty() ? "NULL" : std::string(file), {}}}});
 }
 
-/// Returns the rows by their keys.
+/// Runs a statement that begins with select_for_lookup(), and returns its rows by LogTable::key_as_words().
 FoundRows read_rows_by_key(backends::Statement& statement, LogTable& table) {
   // Mapping a row may take a statement of its own, so all are fetched first.
   const auto rows = backends::rows_of(statement, [](const backends::Statement& row) {
@@ -111,6 +118,7 @@ FoundRows read_rows_by_key(backends::Statement& statement, LogTable& table) {
   return found;
 }
 
+/// Reads the rows that have the references' keys. `end` is appended to the SELECT, such as a locking clause.
 FoundRows find_rows(LogTable& table, const References& references, std::string_view end = {}) {
   return read_rows_by_key(*KeyedStatement(table, select_for_lookup(table, true), references, end), table);
 }
@@ -156,7 +164,9 @@ References unchanged_references(LogTable& table, References references, std::str
   return references;
 }
 
-/// Returns how many rows were deleted, or nullopt if a wait for a lock has kept it from deleting any.
+/// Deletes, in one transaction, the rows that still have their fingerprints. A row must not change between that check
+/// and the DELETE. MySQL ensures that by locking it in the SELECT, and on PostgreSQL guard_deletion() makes the DELETE
+/// fail. Returns how many rows were deleted, or nullopt if a conflict with another transaction prevented it.
 std::optional<std::size_t> try_erase(remote::Connection& connection, LogTable& table,
                                      const References& references) try {
   const LogTable::Server& server = table.server();
@@ -181,7 +191,7 @@ std::string reference_to(const std::string& source, const std::optional<DelayedR
   if (delayed)
     for (const Timestamp time : {delayed->due, delayed->written})
       fingerprint += '/' + std::to_string(microseconds_of(time));
-  // The home is put at a place where earlier releases can still parse the reference.
+  // Reference shows the two forms. The home is put at a place where earlier releases can still parse them.
   return source + (delayed ? LogRow::kDelayed + fingerprint + home : " due" + home + ' ' + fingerprint) + ' ' +
          encode_word(table.name()) + ' ' + table.key_as_words(values);
 }
@@ -191,8 +201,9 @@ void add_file_to_reference(std::string& reference, std::string_view file) {
   if (!file.empty()) reference.insert(reference.find_first_of(" %", fingerprint), '/' + std::string(file));
 }
 
-// The hash leaves out the table's name, and the fields that may be derived from it. It also leaves out blanks, because
-// JSON has different ones in the log and in the table.
+// A sample identifies a row so that a copy of it can be recognised in another table. Its hash therefore leaves out the
+// table's name, and the fields that may be derived from it. It also leaves out blanks, because JSON has different ones
+// in the log and in the table.
 RowSample sample_of(const LogTable& table, std::span<const Value> values, const MappedRow& row) {
   const NewEvent& event = row.row.event;
   const std::string key = table.key_as_words(values);
@@ -241,6 +252,8 @@ bool has_row(LogTable table, const RowSample& sample) {
   return !found.empty() && found.begin()->second.sample.content == sample.content;
 }
 
+// Deletes the rows that are unchanged since they were read. Failed attempts at single rows may take kLongestWait in
+// all. If any of the rows are left after that, it throws `busy`.
 void erase_rows(remote::Connection& connection, LogTables& tables, std::span<const std::string> references) {
   constexpr Duration kLongestWait = std::chrono::milliseconds{250};  // No event is read meanwhile.
   Duration waited{0};

@@ -1,5 +1,13 @@
 // Implements TableRead, which reads events from the followed tables themselves where the database's log can't supply
 // them: the rows from before the first start, and those of a part of the log that the server has discarded (a "gap").
+//
+// Each table is read by one sorted query, whose rows are streamed. To fill a gap, the missed rows must be told from
+// those that were sent before. If the server can do that, ReadOptions::condition selects them. Otherwise the tables are
+// read twice. The first pass (is_comparing_) adds up a checksum for each range of rows, and compares it with the
+// summary of all rows that were read, LogPosition::seen. The second pass sends the rows of the ranges that differ.
+//
+// A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
+// whose MappedRow::order_value is below it are not sent when a gap is filled.
 
 #include "log/table_read.hpp"
 
@@ -38,6 +46,9 @@ TableRead::~TableRead() {
   if (first_fetch_.valid() || rows_) (void)::shutdown(socket_.get(), SHUT_RDWR);
 }
 
+// Does one small piece of work: it begins a table's query, or handles one row. Returns false when all is read.
+// first_fetch_ is valid from the start of a query until its first row is taken, and rows_ is set while the query is
+// open.
 bool TableRead::step(const RowConsumer& take) {
   if (table_index_ == table_names_.size()) {
     if (!std::exchange(is_comparing_, false)) return false;
@@ -59,7 +70,12 @@ bool TableRead::step(const RowConsumer& take) {
   return true;
 }
 
-// resume_token_ consists of the table's name, the signature of its order, and the last row's values of the sort terms.
+// Begins the query of the current table, unless this pass leaves the table out. The comparing pass leaves out a newly
+// followed table, of which the summary knows nothing. The sending pass leaves out the tables that an interrupted read
+// has finished, and continues the last one after the last row that was sent.
+//
+// resume_token_ names that row by its table, the signature of the table's order, and its values of the sort terms. If
+// the signature has changed or is empty, the table is read from its start.
 void TableRead::open_table() {
   std::string_view after = resume_token_;
   const std::string last_table = decode_word(detail::cut_word(after)).value_or("");
@@ -97,6 +113,7 @@ void TableRead::open_table() {
 
 // Returns the condition for rows that sort after the saved one. A row does so if its first term is greater, or if that
 // is equal and its remaining terms sort later.
+// For two terms that can't be NULL, the result is `(a > ? OR a = ? AND (b > ? OR b = ? AND 1 = 0))`.
 std::string TableRead::condition_after(std::string_view words) {
   const bool nulls_first = table_->server().sorts_nulls_first;
   std::string sql;
@@ -137,7 +154,9 @@ bool TableRead::is_below_floor(const MappedRow& row) {
   return true;
 }
 
-// In a position without floors, the first row that was ever read serves as the floor.
+// Returns whether the row is left out of a gap's rows, because the comparison shows that it was not missed. A row that
+// ranks before all that were ever read is outside the summary. It is left out only if the source skips existing rows
+// and the position has no floors, so that the first row that was read must serve as the floor.
 bool TableRead::was_read_before(RankedFingerprint row) const {
   if (!comparison_ || is_newly_followed_table_) return false;
   if (comparison_->is_older(row)) return !read_options_.wants_existing && position_.skip_floors.empty();

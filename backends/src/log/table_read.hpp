@@ -35,7 +35,8 @@ class TableRead {
   };
   using RowConsumer = std::function<void(LogTable&, std::span<const Value>, MappedRow)>;
 
-  /// It changes `position.seen` as ReadRowsSummary::Comparison::confirmed() does.
+  /// After the comparing pass, the ranges that differ are emptied in `position.seen`, because their rows are counted
+  /// again as they are passed on.
   TableRead(Snapshot snapshot, LogTables& tables, LogPosition& position, ReadOptions choice);
   ~TableRead();
   TableRead(const TableRead&) = delete;
@@ -44,7 +45,7 @@ class TableRead {
   /// Begins a query, or fetches one row and passes it on if it is wanted. Returns false at the end.
   bool step(const RowConsumer& take);
   [[nodiscard]] bool is_concurrent_with_log() const noexcept { return read_options_.is_concurrent_with_log; }
-  /// Returns whether step() would block because that thread has not got the first row yet.
+  /// Returns whether step() would block, because the background thread still waits for the query's first row.
   [[nodiscard]] bool is_waiting() const {
     return first_fetch_.valid() && first_fetch_.wait_for(Duration{0}) == std::future_status::timeout;
   }
@@ -81,7 +82,8 @@ class TableRead {
   std::vector<Value> values_;  ///< The table's columns, and behind them the terms of order_.
   std::string resume_token_;
   std::uint64_t emitted_row_count_{0};
-  /// Its thread uses the query until it is ready. It is the last member, so that it is destroyed first.
+  /// Runs the query, and tells whether it has a first row. With is_concurrent_with_log() a thread does that, and uses
+  /// the members above meanwhile. So this is the last member, which is destroyed first.
   std::future<bool> first_fetch_;
 };
 

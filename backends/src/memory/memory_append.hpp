@@ -19,8 +19,9 @@ using Rows = std::vector<std::unique_ptr<MemoryTable::Row>>;
       new MemoryTable::Row{{from, state, id, false, false, from.create_time.value_or(now), now}});
 }
 
-/// Moves all rows into the table, and drops old events if the buffer allows that. Otherwise throws `full` and moves
-/// none.
+/// Moves all rows into the table. If it would then have more than `max_events` unfinished events (0 is no limit),
+/// waiting events are dropped to make room, provided that both the store and `may_drop` allow it. Otherwise this throws
+/// `full` and moves no row.
 inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_drop) {
   if (rows.empty()) return;
   MemoryTable& table = db.table;
@@ -60,7 +61,8 @@ inline void insert_rows(MemoryDatabase& db, Rows& rows, Timestamp now, bool may_
   rows.reserve(events.size());
   IdSet new_ids;
   std::int64_t highest = db.last_id;
-  // The numbers are entered at once, so that a repetition within the batch is found like any other.
+  // Each event number is entered into `by_number` at once, so that a repetition within the batch is found like any
+  // other. If the append fails, the handler below takes those entries out again.
   try {
     for (const NewEvent& event : events) {
       const std::int64_t id = event.id.value_or(std::min(highest, std::int64_t{INT64_MAX - 1}) + 1);

@@ -1,5 +1,10 @@
 // Implements ISubscriptionTables, which documents the methods, on the maps of MemorySubscriptionRows. A transaction
 // simply holds the database's mutex.
+//
+// Each new event is checked against the subscriptions' filters once. Its "mark" records that, and `takers` encodes
+// which subscriptions got it. Each of those gets an entry in its queue. A delivery that fails or has to wait moves from
+// there to the subscription's "held" deliveries. A held one is due at Held::kNever if it is dead, or waits for an
+// earlier one of its aggregate. The "head" is a header record for all subscriptions, and is empty if there are none.
 
 #include "memory_subscriptions.hpp"
 
@@ -223,6 +228,7 @@ class MemorySubscriptionTables final : public ISubscriptionTables {
     for (Held& row : rows) row.due = now;
     put_held(subscription, rows);
   }
+  // A wait that began after `ahead` shows that the clock was set back. It begins again now, and keeps its length.
   std::size_t restart_held(Id subscription, Timestamp ahead, Timestamp now) override {
     std::vector<Held> rows = held_by_time(subscription, Held::kNever, kNoLimit);
     std::erase_if(rows, [&](const Held& row) { return row.changed <= ahead; });

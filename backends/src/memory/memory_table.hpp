@@ -1,5 +1,8 @@
 #pragma once
 // The event table of the in-memory store, with the indexes in which claims find their events.
+//
+// An event is "unsettled" or "unfinished" until it has succeeded or is cancelled. It is "fresh" or "new" if it is
+// pending without a due time, and "dead" if it has failed and will not be retried.
 
 #include <algorithm>
 #include <optional>
@@ -22,8 +25,8 @@ class MemoryTable {
   /// An event keeps its address for as long as its row exists, in the table or outside.
   struct Row {
     Event event;
-    Aggregates::value_type* aggregate{
-        nullptr};  ///< The entry of unfinished_by_aggregate_ that has the event, if one has.
+    /// The event's entry in unfinished_by_aggregate_, or null if the event is finished or outside the table.
+    Aggregates::value_type* aggregate{nullptr};
   };
 
   void insert(std::unique_ptr<Row> row) {
@@ -38,8 +41,8 @@ class MemoryTable {
     return rows_.take(id);
   }
 
-  /// Runs one command of the lifecycle, and returns the event. Returns null, with nothing changed, if it is not
-  /// allowed.
+  /// Runs one command of the lifecycle, and returns the event. If the command is not allowed, nothing changes and the
+  /// result is null.
   [[nodiscard]] const Event* run(std::int64_t id, const CommandInput& input) {
     Row* row = rows_.find(id);
     if (row == nullptr) return nullptr;
@@ -71,6 +74,7 @@ class MemoryTable {
     return true;
   }
 
+  /// Replaces the times of the event's lease or retry delay with those of `wait`, as after the clock was set back.
   void restart(std::int64_t id, const Wait& wait) {
     Row& row = rows_.at(id);
     Event& event = row.event;
@@ -93,7 +97,8 @@ class MemoryTable {
   }
 
   [[nodiscard]] const IdSet& fresh() const { return fresh_; }
-  /// Return the new events that are first in their aggregate, and those that directly follow a dead event.
+  /// These two serve claims that keep each aggregate's order. They return the new events that are the first unfinished
+  /// ones of their aggregates, and those whose unfinished predecessor is dead.
   [[nodiscard]] const IdSet& fresh_heads() const { return fresh_heads_; }
   [[nodiscard]] const IdSet& fresh_behind_dead() const { return fresh_behind_dead_; }
   [[nodiscard]] const IdsByTime& scheduled() const { return scheduled_; }
@@ -101,7 +106,7 @@ class MemoryTable {
   [[nodiscard]] const IdsByTime& leases() const { return leases_; }
   [[nodiscard]] const IdSet& dead() const { return dead_; }
   [[nodiscard]] const IdSet& waiting() const { return waiting_; }
-  /// Returns the unsettled events of the aggregate of one that is unsettled itself.
+  /// Returns all unsettled events of this event's aggregate. The event itself must be unsettled.
   [[nodiscard]] const IdSet& unsettled_beside(std::int64_t id) const { return rows_.at(id).aggregate->second; }
   [[nodiscard]] std::size_t unsettled() const { return waiting_.size() + leases_.size(); }
   /// Returns the earliest time of a retry or a delayed event that is later than `time`.
@@ -117,7 +122,7 @@ class MemoryTable {
     drop_order_.reset(std::move(classes));
     for (const std::int64_t id : ids()) drop_order_.note(at(id), !is_final(at(id).publish_status));
   }
-  /// An event must be waiting.
+  /// Returns the event that a full store drops next. At least one event must be waiting.
   [[nodiscard]] MemoryDropOrder::EventToDrop next_to_drop() const { return drop_order_.first_of(waiting_); }
 
   std::optional<IdSet> changed;  ///< If it is set, it collects the ids of the rows that come, go or change their state.
@@ -164,6 +169,8 @@ class MemoryTable {
     }
   }
 
+  /// Adds the event to its aggregate's set of unfinished events, or takes it out. That can change whether it or the
+  /// next event of the aggregate is a head, so both are checked again.
   void index_aggregate(Row& row, bool is_unsettled) {
     const Event& event = row.event;
     if (row.aggregate == nullptr && !is_unsettled) return;

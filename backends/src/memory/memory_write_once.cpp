@@ -14,6 +14,8 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
   MemoryWriteOnceTable(MemoryDatabase& database, std::uint64_t& seen, backends::WrongTimesLog& wrong_times)
       : db_(database), seen_change_count_(seen), wrong_times_(wrong_times) {}
 
+  // Lists the lowest ids of new events, which are pending and have no due time. For ordered delivery it also lists the
+  // "blockers": the other unfinished events, for which the later events of their aggregates must wait.
   NewEvents list_new(const NewEventsRequest& request) override {
     const std::lock_guard lock(db_.mutex);
     const MemoryTable& table = db_.table;
@@ -47,6 +49,7 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
     wrong_times_.note(db_.options.clock->now());
     const std::lock_guard lock(db_.mutex);
     const auto subscriptions = db_.notes.find(kSubscriptionsNote);
+    // No row is deleted while the store has subscriptions, which may still need the event.
     const bool purges = purge && (subscriptions == db_.notes.end() || subscriptions->second.empty());
     std::vector<SettleStatus> statuses;
     statuses.reserve(events.size());
@@ -75,6 +78,9 @@ class MemoryWriteOnceTable final : public IWriteOnceTable {
   }
 
  private:
+  // Marks a delivered event as succeeded, unless its row has changed or is no longer new. The fingerprint covers the
+  // event's number and version as they were read. Returns true also if the row has succeeded already, so that the call
+  // can be repeated.
   bool complete_one(const Completion& event, bool purges) {
     const Event* row = db_.table.find(event.id);
     if (row == nullptr) return false;

@@ -14,6 +14,8 @@ using backends::ColumnShape;
 using backends::TableShape;
 using SqlRewrites = std::vector<std::pair<std::string, std::string>>;
 
+/// Returns pairs of a phrase in Waybill's statements and its replacement for this table. The phrases are matched as
+/// plain text, so they must be spelled exactly as in those statements.
 SqlRewrites rewrites_for(const TableShape& table) {
   SqlRewrites all;
   for (const std::string index :
@@ -23,7 +25,8 @@ SqlRewrites rewrites_for(const TableShape& table) {
   // The application's own queries recognise a dead event by its retry_count alone, so a rejection raises that.
   all.emplace_back("next_retry_time = NULL, fail_reason = ?, retry_count = retry_count + 1",
                    "next_retry_time = NULL, fail_reason = ?, retry_count = GREATEST(retry_count + 1, max_retry_count)");
-  // The session cuts fractions off, as NOW() does. Leases and retry delays must not become shorter by that.
+  // A DATETIME without a fraction holds whole seconds, and the session cuts the rest off, as NOW() does. Leases and
+  // retry delays must not become shorter by that, so their ends are rounded up.
   const std::string up = " + INTERVAL 999999 MICROSECOND";
   if (table.column("lock_until")->type == "datetime") {
     all.emplace_back("lock_until = ?,", "lock_until = CAST(? AS DATETIME(6))" + up + ",");

@@ -1,4 +1,8 @@
 // A MySQL backup is an SQL script with one statement per line, which the server's own client can load as well.
+//
+// Within one transaction, the script has a DELETE and multi-row INSERTs for each table. Behind the COMMIT, ALTER TABLE
+// statements set the tables' AUTO_INCREMENT values. restore() does not run the script as it stands. It picks those
+// three kinds of lines by their first words, and runs the ALTERs first, since they would end its transaction.
 
 #include <cstdlib>
 

@@ -1,5 +1,6 @@
 // Makes MariaDB's Connector/C 3.4 check a server's TLS certificate as its earlier versions do. Left to itself, 3.4
-// skips some or all of the checks in several cases, which mysql_certificate.hpp lists.
+// ignores the certificate authority unless it also checks the host name, checks less for a loopback address, and can be
+// told by an environment variable to check nothing. So a callback replaces its verification, and asks OpenSSL directly.
 
 #include "mysql/mysql_certificate.hpp"
 
@@ -68,7 +69,8 @@ int verify_certificate(TlsChannel* channel, unsigned /*checks*/) {
   const char* host = mysql->host != nullptr ? mysql->host : "localhost";
   const char* fault = certificate_fault(channel->ssl, ForHost ? host : nullptr);
   if (fault == nullptr) return 0;
-  // The library takes a refusal as final only if the connection names an authority. It does not read this one.
+  // The library takes a refusal as final only if the connection names a certificate authority. So a dummy path is set,
+  // which the library never opens.
   mysql_options(mysql, MYSQL_OPT_SSL_CAPATH, "refused");
   mysql->net.last_errno = kTlsError;
   (void)std::snprintf(mysql->net.last_error, sizeof mysql->net.last_error, "TLS/SSL error: %s", fault);

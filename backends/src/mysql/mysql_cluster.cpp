@@ -53,6 +53,8 @@ Finding membership_finding(const ServerVariables& facts) {
   return {Level::ok, "cluster", seen, {}};
 }
 
+/// wsrep_sync_wait is a mask of the statements before which a node catches up with the cluster: 1 for reads and BEGIN,
+/// 2 for UPDATE and DELETE, and 4 for INSERT.
 Finding sync_wait_finding(const ServerVariables& facts) {
   constexpr std::uint64_t kBeginAndInsert = 1U | 4U;
   const std::uint64_t mask = facts.count("wsrep_sync_wait");

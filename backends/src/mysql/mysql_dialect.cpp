@@ -1,6 +1,11 @@
 // Generates the SQL fragments with which Waybill reads and writes an application's existing table in MySQL or MariaDB.
 // common/dialect.hpp says what each method must return. No expression may fail on any value, since that would fail the
 // statement for all rows.
+//
+// The table's alias is `t`, and in_row() gives a column's value in it. Column::collation is a whole COLLATE clause, and
+// is empty for a column that is no text. A "copy" is a column of a table of Waybill's, with the alias `c`, into which a
+// trigger copies the application's rows. sql_by_time_unit() picks one of four expressions by the magnitude of a count
+// since 1970: for seconds, milliseconds, microseconds or nanoseconds.
 
 #include "mysql/mysql_dialect.hpp"
 
@@ -27,6 +32,10 @@ int value_bits(const std::string& type) {
 }
 
 /// Returns SQL that adds the zone's offset to `time`. With a `sign` of -1 it converts from local time, like to_utc().
+///
+/// The zone's changes between `from` and `until` are spelled out, so the server needs no time zone tables. INTERVAL(n,
+/// bounds…) counts the bounds that the time has reached, and ELT() picks the offset with that index. The result uses
+/// `time` twice, so a `?` is first bound in a derived table.
 std::string shifted_by_zone_sql(const TimeZone& zone, const std::string& time, int sign, Timestamp from,
                                 Timestamp until) {
   if (zone.is_utc()) return time;
@@ -52,9 +61,12 @@ std::string hex_text_literal_sql(std::string_view text) {
   return "CONVERT(X'" + backends::hex_digits_of(text) + "' USING utf8mb4)";
 }
 
-/// Returns the condition that MySQL's JSON functions, JSON_VALID too, would fail on the text because it has more than
-/// 100 levels. Its XML parser does not fail, so it measures the brackets that stand outside of strings. A text with few
-/// brackets needs no such check, and a very long one can't have it, since regexp_time_limit would be an error as well.
+/// Returns the condition that the text is nested more than 100 levels deep. MySQL's JSON functions fail on such a text,
+/// and so does JSON_VALID, but its XML parser does not. So the text is reduced to the brackets outside its strings,
+/// these become <a> and </a>, and an XPath looks for an element at depth 101.
+///
+/// A text with at most 100 opening brackets needs no such check. One of over 256 KiB is not checked either, because
+/// exceeding regexp_time_limit would be an error as well.
 std::string json_too_deep_sql(const std::string& text) {
   const auto with = [](const std::string& in, std::initializer_list<std::string_view> parts, const std::string& other) {
     std::string sql = in;
@@ -75,6 +87,7 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
   MysqlColumnTimes(backends::Statements& statements, const TableModel& model, const backends::TableFacts& facts)
       : ServerColumnTimes(statements, model, facts, {.zoneless = "DATETIME", .absolute = "TIMESTAMP"}) {}
 
+  // Returns the column's time in UTC. The test with TO_DAYS() turns a zero date into NULL.
   std::string read(std::string_view name) const override {
     const Column& theirs = column(name);
     const std::string value = dialect_.in_row(theirs);
@@ -89,6 +102,8 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
     return local_to_utc_sql(precise);
   }
 
+  // Parses a text as a time, or gives NULL. The text may be a count since 1970, an ISO time with an offset, or an ISO
+  // time without one, which is read in the table's zone.
   std::string read_text(const std::string& text) const override {
     const std::string count = "CAST(" + text + " AS DECIMAL(49, 9))";
     const std::string counted =
@@ -110,7 +125,8 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
     return zone_ ? to_local_sql(*zone_, value) : "CONVERT_TZ(" + value + ", '+00:00', " + zone_literal() + ")";
   }
 
-  // Another program's UPDATE may have set update_time in a time zone that is behind.
+  // Another program's UPDATE may have set update_time in a time zone that is behind. So published_time is used if it is
+  // later by up to 14 hours, the largest offset of a zone.
   std::string finished_time() const override {
     if (!has("update_time") || !has("published_time")) return ServerColumnTimes::finished_time();
     return "IF(TIMESTAMPDIFF(SECOND, " + read("update_time") + ", " + read("published_time") +
@@ -118,6 +134,8 @@ class MysqlColumnTimes final : public backends::ServerColumnTimes {
   }
 
  private:
+  /// Converts a time to a count since 1970. A BIGINT column gets the unit of a sample of the table's times. A smaller
+  /// integer column gets seconds, capped at 32 bits.
   std::string as_epoch_count_sql(std::string_view name, const std::string& value) const {
     const bool in_row = value != "?";
     const std::string micros = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " + (in_row ? value : "given") + ")";
@@ -224,6 +242,8 @@ class MysqlDialect final : public backends::Dialect {
   std::string as_int(const Column& column) const override {
     return "CAST(" + (column.collation.empty() ? in_row(column) : as_comparable_text(in_row(column))) + " AS SIGNED)";
   }
+  // Sixteen bytes are shown as a UUID if they are not UTF-8, or have a byte below 0x20. Other bytes are decoded as
+  // UTF-8, or else shown in hexadecimal.
   std::string as_text(const Column& column) const override {
     const std::string value = in_row(column);
     if (!may_hold_bytes(column)) return as_comparable_text(value);
@@ -235,7 +255,8 @@ class MysqlDialect final : public backends::Dialect {
     return "CASE WHEN " + is_uuid + " THEN " + as_comparable_text(uuid) + " WHEN " + valid_utf8_condition(column) +
            " THEN " + as_comparable_text(value) + " ELSE " + as_comparable_text(concat_sql("'0x'", hex)) + " END";
   }
-  // Bytes are sent as they are, since no function returns more than max_allowed_packet.
+  // Returns `front`, a tag that says whether the value is NULL, a text or bytes, and the value. Bytes are not converted
+  // to hexadecimal, which would double them, since no function returns more than max_allowed_packet.
   std::string as_tagged_raw_value(const std::string& front, const Column& column) const override {
     const bool is_binary = may_hold_bytes(column);
     const std::string value = in_row(column);
@@ -251,8 +272,9 @@ class MysqlDialect final : public backends::Dialect {
                concat_sql(front, concat_sql(tag_sql_literal(RawValueTag::hex_bytes), "HEX(" + value + ")"))) +
            ", " + text + ")";
   }
-  // MySQL rounds a number that is no 64-bit integer, so such a member is put in quotes and read again. MariaDB keeps
-  // the digits, and there the replacement yields no JSON.
+  // MySQL rounds a JSON number that is no 64-bit integer. So if the member is a DOUBLE, a regular expression puts its
+  // digits in quotes, and it is read again as a string. MariaDB keeps the digits anyway. There the replacement yields
+  // no JSON, and COALESCE falls back to the plain value.
   std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const override {
     const auto at_path = [&](const std::string& json) {
       return "JSON_EXTRACT(" + json + ", " + backends::json_path_sql_literal(path) + ")";
@@ -284,8 +306,9 @@ class MysqlDialect final : public backends::Dialect {
   }
   std::string claimable_time(const std::string& due) const override { return due; }
 
-  // A character that the column can't hold would be an error, and the relay would never get past that event. MariaDB
-  // takes even CONVERT for an error there.
+  // Cuts the text to the column's length, and replaces the characters that its character set may lack with `?`. Such a
+  // character would be an error, and the relay would never get past that event. MariaDB fails even in CONVERT, so a
+  // regular expression does the replacing.
   std::string fit_text_to_column_sql(const Column& column, const std::string& value) const override {
     const auto is_in = [&](const std::string& charset) { return column.collation.starts_with(" COLLATE " + charset); };
     const std::string foreign = is_in("utf8mb4")  ? ""

@@ -17,7 +17,8 @@ constexpr std::size_t kExactDoubleDigits = std::numeric_limits<double>::digits10
 
 bool is_mantissa_char(char c) { return (c >= '0' && c <= '9') || c == '.'; }
 
-/// A quick test for long runs of digits, which reads only about every sixteenth byte of most payloads.
+/// Returns whether the text has 16 or more digits and points in a row. Such a run must include one of every sixteen
+/// bytes, so only those are probed, and the run is counted backwards from a probe that hits a digit.
 bool has_long_digit_run(std::string_view json) {
   for (std::size_t at = kExactDoubleDigits; at < json.size(); at += kExactDoubleDigits + 1)
     for (std::size_t run = 0; is_mantissa_char(json[at]); --at)
@@ -32,6 +33,7 @@ std::string significant_digits(std::string_view number) {
   return digits.erase(digits.find_last_not_of('0') + 1);
 }
 
+/// Returns whether the number is no 64-bit integer, and has other digits after it is parsed as a double and printed.
 bool is_rounded_by_double(std::string_view number) {
   if (number.size() <= kExactDoubleDigits || detail::parse_number<std::int64_t>(number) ||
       detail::parse_number<std::uint64_t>(number))

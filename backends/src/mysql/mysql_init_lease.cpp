@@ -1,5 +1,8 @@
-// Implements InitLease, a lock for `waybill init` that holds across all nodes of a Galera cluster. It is a metadata
-// entry that its holder keeps renewing.
+// Implements InitLease, a lock for `waybill init` that, unlike GET_LOCK(), holds on all nodes of a Galera cluster.
+//
+// The lock is a "note": a row of the metadata table waybill_note. It is empty while no `init` runs. The holder writes a
+// new random number into it every second, always by compare-and-swap. A waiter takes the lock when the note is empty,
+// or has stayed the same for so long that its holder must be gone. So no clocks are compared.
 
 #include "mysql/mysql_init_lease.hpp"
 
@@ -10,7 +13,6 @@
 namespace waybill::mysql {
 namespace {
 
-/// The metadata entry holds a random number while an `init` runs, and is empty otherwise.
 constexpr Duration kRenewInitLeaseEvery = std::chrono::seconds{1};
 // Waiting counts polls and not seconds, because DDL stalls the whole cluster, including the holder's renewals.
 constexpr Duration kInitLeasePollInterval = std::chrono::milliseconds{100};

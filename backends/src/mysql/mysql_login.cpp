@@ -17,8 +17,12 @@ namespace {
 
 const char* c_str_or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
 
-/// Applies the option `cleartext`, which says whether the password itself may be sent to the server. By default,
+/// Applies the option `cleartext`, which says whether the password itself may be sent to the server. Left to itself,
 /// Connector/C sends it to any server that asks, and Oracle's library to none.
+///
+/// If the option is not given, it is allowed where the server is known, by a verified certificate or a local socket.
+/// With Connector/C it is also allowed elsewhere, unless the password comes from `password_command`. That library has
+/// no switch for it, so it is given a list of the other authentication plugins.
 void apply_cleartext_option(MYSQL* mysql, const MysqlOptions& options) {
   const bool knows_server = options.tls == MysqlTls::verify || !options.socket.empty();
   const bool is_allowed =

@@ -28,7 +28,9 @@ struct GrantNames {
   std::string account;
 };
 
-/// Prepares statements without running them, because the catalogue does not reflect roles and wildcards.
+/// Returns those of the needed privileges that the account lacks, separated by commas. The catalogue does not reflect
+/// roles and wildcards. So each privilege is tested by preparing a statement that needs it, without running it. The
+/// statement's first word is the privilege's name.
 std::string lacking_rights(Statements& plain, const RequiredPrivileges& needed) {
   std::string lacking;
   constexpr std::string_view kMayCreate = "CREATE TABLE `{table}` (id INT)";
@@ -57,6 +59,7 @@ Finding engine_finding(Statements& plain, const std::string& table) {
 
 }  // namespace
 
+// The query `write_settings` returns whether sessions are read-only, and whether a commit waits for the disk.
 Finding writability_finding(Connection& connection) {
   if (connection.refusal_under_statement_log() != 0)
     return {Level::error, "writes", "binlog_format is STATEMENT", advice_of(kStatementLog)};

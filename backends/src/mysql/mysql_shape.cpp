@@ -22,12 +22,14 @@ struct Collation {
   std::string_view mysql;
   std::string_view mariadb;
 
+  /// Returns both names in executable comments, of which each server reads only its own.
   [[nodiscard]] std::string as_versioned_comments() const {
     return "/*!80017 " + std::string(mysql) + " *//*M! " + std::string(mariadb) + " */";
   }
 };
 constexpr Collation kBinaryCollation{"utf8mb4_0900_bin", "utf8mb4_nopad_bin"};
 constexpr Collation kDefaultCollation{"utf8mb4_0900_ai_ci", "utf8mb4_uca1400_ai_ci"};
+// In a wanted shape this word stands for kBinaryCollation, whose name depends on the server.
 constexpr std::string_view kBinaryCollationAlias = "exact";
 constexpr std::string_view kFullUnicodeCharset = "utf8mb4";
 
@@ -40,7 +42,8 @@ std::uint64_t number_after(std::string_view text, std::string_view mark) {
 
 std::string_view base_type_name(std::string_view type) { return type.substr(0, type.find_first_of("( ")); }
 
-// The TEXT types count bytes, up to four per character. JSON ranks below LONGTEXT because it rounds numbers.
+// The size is the bits of an integer, the characters that a text type is sure to hold, or the digits of a DATETIME's
+// fraction. The TEXT types count bytes, up to four per character. JSON ranks below LONGTEXT because it rounds numbers.
 TypeCapacity type_kind_and_size(std::string_view type) {
   using enum TypeKind;
   constexpr std::array<std::pair<std::string_view, TypeCapacity>, 10> kFixed{{{"tinyint", {whole, 8}},
@@ -61,6 +64,8 @@ TypeCapacity type_kind_and_size(std::string_view type) {
   return {base == "datetime" ? time : other, length};
 }
 
+/// Returns a type that holds both the existing values and Waybill's: the real one if it is large enough. The result is
+/// empty if the column can't be converted.
 std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted) {
   const TypeCapacity is = type_kind_and_size(real.type);
   const TypeCapacity needed = type_kind_and_size(wanted.type);
@@ -77,6 +82,8 @@ std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted
   return is_longer ? "varchar(" + std::to_string(is.size) + ")" : wanted.type;
 }
 
+/// Returns the collation that the column needs. One that is wanted with a collation must compare exactly, and any other
+/// text only needs full Unicode.
 std::string repaired_collation_for(const ColumnShape& real, const ColumnShape& wanted) {
   if (type_kind_and_size(wanted.type).kind != TypeKind::text) return real.collation;
   if (!wanted.collation.empty())
@@ -117,6 +124,8 @@ std::string column_definition_sql(const ColumnShape& column) {
 
 }  // namespace
 
+// Fills in the placeholders of the scripts in sql/mysql/schema. {claim_key} is the optional third column of the index
+// idx_status_retry_time.
 std::string render(std::string_view text, const MysqlOptions& options) {
   return backends::render_sql(text, {{"exact", kBinaryCollation.as_versioned_comments()},
                                      {"collation", kDefaultCollation.as_versioned_comments()},

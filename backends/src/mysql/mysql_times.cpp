@@ -1,6 +1,10 @@
 // Converts the times in Waybill's MySQL tables to the configured time zone, and sets the columns' defaults to match
-// (see mysql_zone.hpp). The zone in use is recorded in a metadata entry, by which a connection notices when another
-// process has converted the tables.
+// (see mysql_zone.hpp). Such a conversion is called a "move". The zone in use is recorded in a "note", a row of the
+// metadata table waybill_note, by which a connection notices when another process has converted the tables.
+//
+// A move must not shift every time. Waybill and the columns' defaults have written in the noted zone, or in UTC if
+// there is none, but an application that uses NOW() has written in the new zone all along. The rows do not say who
+// wrote them, so written_by_waybill_sql() guesses that for each value.
 
 #include "mysql/mysql_times.hpp"
 
@@ -46,8 +50,9 @@ std::string written_by_waybill_sql(const WaybillTimeColumn& time, const backends
   if (time.column == "update_time")
     return has_fraction("update_time") + " AND update_time <= " + now + " + INTERVAL 1 MINUTE";
   if (time.column != "next_retry_time") return has_fraction(quoted_name(time.column));
-  // A schedule beside a create_time of ours is ours as well, unless it only makes sense as a local time: it is before
-  // the event's creation, or within an hour of it in the new zone.
+  // What remains is next_retry_time. If Waybill has claimed the event, that time is ours if it has a fraction or is no
+  // later than the claim. Otherwise it is a producer's schedule. That counts as ours if create_time does, unless it
+  // only makes sense as a local time: it is before the event's creation, or within an hour of it in the new zone.
   const std::int64_t seconds = shift / std::chrono::seconds{1};
   const std::string is_local = "TIMESTAMPDIFF(SECOND, create_time, next_retry_time) BETWEEN " +
                                std::to_string(seconds - 2) + " AND " +
@@ -67,6 +72,7 @@ std::string time_conversion_assignment(const WaybillTimeColumn& time, const back
 
 }  // namespace
 
+// Column 2 of `session_facts` is @@global.time_zone.
 Zone zone_of_server(Statements& statements) {
   std::string name;
   if (const Query row(statements.get(sql::mysql::session_facts)); row->next()) name = row->text(2);
@@ -74,7 +80,8 @@ Zone zone_of_server(Statements& statements) {
   return backends::TimeZone::named(format_offset(server_offset(statements).value_or(Duration{0})));
 }
 
-// One transaction holds it all, so that the note always matches the rows.
+// Converts the rows and updates the note in one transaction, so that the note always matches the rows. Returns false,
+// with nothing changed, if another process has changed the note first.
 bool move_tables(Connection& connection, const std::string& noted, const backends::TimeZone& to) {
   Statements statements(driver_of(connection.handle()));
   const Zone from = zone_or_utc(noted);
@@ -89,7 +96,8 @@ bool move_tables(Connection& connection, const std::string& noted, const backend
   if (noted_zone(statements) != noted) return false;
   for (const auto& [table, list] : assignments)
     statements.prepare(sql::mysql::move_times, {{"table", table}, {"assignments", list}})->run();
-  // Otherwise subscriptions would take each event whose create_time now reads differently for a new one.
+  // A "mark" records which subscriptions got an event, with a fingerprint that covers its create_time. The fingerprints
+  // are removed, or subscriptions would take each converted event for a new one.
   if (has_marks) statements.get(sql::mysql::unsign_marks).add("").run();
   notes::kTimeZone.write(statements, to.name());
   transaction.commit_or_throw_storage_error();
@@ -114,6 +122,7 @@ void set_time_defaults(Connection& connection, Timestamp now) {
   const bool is_fixed = has_no_future_offset_changes(*zone, now);
   for (const WaybillTimeColumn& time : waybill_made_time_columns(statements)) {
     if (time.default_text.empty()) continue;
+    // A default that spells out daylight saving time has a call of ELT(); see to_local_sql().
     const bool was_fixed = time.default_text.find("elt(") == std::string::npos;
     if (is_fixed && was_fixed && utc_offset_of_default(statements, time) == zone->offset_at(now)) continue;
     // Writers queue up behind an ALTER that waits for somebody's transaction.
@@ -127,6 +136,8 @@ namespace {
 
 class MysqlStoreTimes final : public backends::StoreTimes {
  public:
+  // Converts the tables if the URL asks for another zone than the noted one, unless the store is read-only. Any writer
+  // may set the first zone, but only `init` (OpenMode::create) may change one that is noted.
   MysqlStoreTimes(Store& store, OpenMode mode) : store_(store), is_waybill_table_(store.table().traits().archive) {
     // A user's table has a zone of its own, and leaves those of waybill as they are.
     if (!is_waybill_table_ || (!driver().event_tables_zone && mode != OpenMode::create)) return;

@@ -1,5 +1,8 @@
 // Lets Waybill's tables in MySQL keep their times in a zone other than UTC. The queries are written for UTC, and this
 // file rewrites them for the table's zone when they are prepared.
+//
+// The zone's name is recorded in a "note", a row of the metadata table waybill_note. To "move" the tables is to convert
+// their times to another zone, which mysql_times.cpp does.
 
 #include "mysql/mysql_zone.hpp"
 
@@ -22,7 +25,9 @@ std::string datetime_literal(Timestamp time) {
   return "TIMESTAMP '" + text;
 }
 
-/// Returns SQL for TimeZone::to_steady(). It covers the next ten years, which no connection outlives.
+/// Returns SQL that converts a UTC `time` as TimeZone::to_steady() does: to a local time that never runs backwards, so
+/// that the ends of leases can be compared with it. Where clocks are set back and show an hour twice, it passes through
+/// that hour once, at half speed. The SQL covers the next ten years, which no connection outlives.
 std::string to_monotonic_local_time_sql(const TimeZone& zone, const std::string& time, Timestamp now) {
   const auto moved = [&](Duration offset) {
     return time + " + INTERVAL " + std::to_string(offset / std::chrono::seconds{1}) + " SECOND";
@@ -46,6 +51,7 @@ std::string to_monotonic_local_time_sql(const TimeZone& zone, const std::string&
 
 /// The queries are written for UTC. This returns replacements for the phrases that read the server's clock or compute
 /// with a time; all other times pass through Statement. Of phrases that begin alike, the longer comes first.
+/// The replacements spell utc_timestamp in lower case, so that a later phrase does not match them again.
 ZoneRewrites rewrites_for_zone(const TimeZone& zone, Timestamp now) {
   return {{"UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND",
            "(SELECT " + to_monotonic_local_time_sql(zone, "ahead", now) +
@@ -112,6 +118,8 @@ std::string move_in_words(const std::string& noted, const TimeZone& to) {
          " to " + to.name();
 }
 
+// Lists the DATETIME columns of Waybill's event tables. A column's default is kept only if it looks like Waybill's own:
+// it uses utc_timestamp(6), and has only plain characters. utc_offset_of_default() runs that text as SQL.
 std::vector<WaybillTimeColumn> own_times(Statements& statements) {
   return rows_of(statements.get(sql::mysql::own_times), [](const Statement& row) {
     const std::string_view text = row.text(2);

@@ -11,6 +11,9 @@ namespace {
 
 constexpr const char* kFindingName = "row-security";
 
+/// Returns an error if row-level security may hide rows of these tables from the role's SELECT, or with `is_for_writes`
+/// from its UPDATE or DELETE. The query returns a list of those tables (NULL if there are none), one of them, and the
+/// role.
 std::optional<Finding> hidden_rows(Statements& statements, const std::vector<std::string>& tables, bool is_for_writes) {
   std::string names;
   for (const std::string& table : tables) names += (names.empty() ? "" : "\n") + dialect().quoted_table(table);
@@ -26,8 +29,9 @@ std::optional<Finding> hidden_rows(Statements& statements, const std::vector<std
 
 }  // namespace
 
-// Only a connection that changes rows sets off the application's triggers. The others must not find the tables of
-// another store, whose names they look up.
+// Returns the statement that puts the store's schema on the search_path. A connection that changes rows sets off the
+// application's triggers, so it keeps the role's own path behind that schema. Any other gets the schema alone, since it
+// looks up tables by name and must not find those of another store.
 std::string search_path_sql(const PostgresOptions& options, bool is_local) {
   const std::string schema = dialect().quoted(options.schema);
   if (options.mode != OpenMode::read_write)

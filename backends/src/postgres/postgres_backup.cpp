@@ -1,4 +1,8 @@
 // A PostgreSQL backup is a script of COPY statements with their rows, which psql can load as well.
+//
+// For each table the script has a DELETE, a `COPY … FROM stdin` with its rows and the end marker `\.`, and a line of
+// SELECTs that raise the table's sequences, if it has any in use. restore() picks those lines by their first words, and
+// runs them in a transaction of its own.
 
 #include "common/text_lists.hpp"
 #include "postgres/postgres_access.hpp"
@@ -108,6 +112,7 @@ BackupFacts back_up(const PostgresOptions& store, const BackupFile& file) {
   dump.write("BEGIN; SET LOCAL client_encoding = 'UTF8'; SET LOCAL DateStyle = 'ISO';");
   for (const std::string& name : tables) {
     const std::string table = statements.driver().dialect->quoted_table(name);
+    // The query returns the list of the table's columns, and the statements that raise its sequences.
     const backends::Query about(statements.get(sql::postgres::dumped_table).add(table));
     (void)about->next();
     const std::string copy = "COPY " + table + " (" + std::string(about->text(0)) + ")";
@@ -127,6 +132,7 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
   // The whole file is verified first, so that no line of a damaged one is run.
   std::vector<std::string> tables;
   bool in_rows = false;
+  // Returns whether the line is COPY data or its end marker. It must see every line once, since it tracks `in_rows`.
   const auto is_row = [&](const std::string& line) {
     return std::exchange(in_rows, in_rows ? line != postgres::kCopyEndMarker : line.starts_with("COPY "));
   };
@@ -141,7 +147,7 @@ BackupFacts restore(const PostgresOptions& store, const BackupFile& file) {
   postgres::CopyConnection copier(store, OpenMode::read_write);
   backends::Statements& statements = copier.connection.statements();
   remote::Transaction transaction(copier.connection);
-  // All are looked at first, since a trigger fills a table of copies as its original is restored.
+  // All tables are checked before any is filled, because restoring a table makes its trigger fill the table of copies.
   for (const std::string& table : tables) postgres::require_replaceable(statements, table, file.replace);
   bool has_forgotten_ids = false;
   (void)remote::read_dump(file.path, postgres::kDumpTitle, "PostgreSQL", [&](const std::string& line) {

@@ -1,11 +1,11 @@
 // A fast path for PostgreSQL, which settles one batch and claims the next in a single round trip (a "direct" claim).
 //
 // It serves the usual case, in which all deliveries have succeeded and the first new events can be taken as they are.
-// In any other case the statement `claim_new` takes nothing, and the general code in remote/ does the claim. After such
-// a miss the fast path is skipped for a growing number of claims.
+// In any other case the statement `claim_new` (sql/postgres/queries/claim.sql) takes nothing, and the general code in
+// remote/ does the claim. After such a miss the fast path is skipped for a growing number of claims.
 //
-// To settle an event is to record the outcome of its delivery. The "floors" are the ids at which a claim's index
-// scans start: see postgres_floors.hpp.
+// To settle an event is to record the outcome of its delivery. The "floors" are the ids at which a claim's index scans
+// start: see postgres_floors.hpp.
 
 #include <algorithm>
 #include <unordered_set>
@@ -31,6 +31,9 @@ void refresh_scan_floors(Store& store) {
   if (store.table().traits().has_external_writers) store.connection().floors().refresh(store.rows());
 }
 
+/// The claim must be on Waybill's own outbox (`has_external_writers`), and have no reason to skip an event: no routes,
+/// partitions or restriction, no cursor behind blocked events, and no rows that the server refuses to change. All
+/// settlements must be successes with the same owner and version, because one UPDATE records them.
 bool can_use_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const auto is_plain = [&](const Settlement& one) {
     const Token& first = settlements.front().token;
@@ -47,6 +50,8 @@ bool can_use_direct_claim(Store& store, std::span<const Settlement> settlements,
          store.refused_row_state().ids.empty() && std::all_of(settlements.begin(), settlements.end(), is_plain);
 }
 
+/// Reads the result of `claim_new`, or returns nullopt if it has declined. Each row has an event's columns, whether the
+/// statement could do the claim, and the next due time. Without events there is one row, whose event columns are NULL.
 std::optional<ClaimResult> read_claimed(Statement& claim, const ClaimRequest& request) {
   ClaimResult result;
   for (const Query row(claim); row->next();) {
@@ -116,6 +121,8 @@ void update_state_after_direct_claim(Store& store, const ClaimRequest& request, 
   remote::detect_server_clock_change(store, result);
 }
 
+// What the result lacks is left to the general code. `since` is a time before the leases of this claim and after those
+// of earlier ones, by which recover_from_lost_reply() finds its events.
 DirectClaimResult try_direct_claim(Store& store, std::span<const Settlement> settlements, const ClaimRequest& request) {
   const char* doing = settlements.empty() ? "claim" : "exchange";
   Store::DirectClaimState& state = store.direct_claims();
@@ -159,8 +166,8 @@ ClaimResult claim_events(Store& store, const ClaimRequest& request) {
 }
 
 NewEvents list_new_events(Store& store, const NewEventsRequest& request) {
-  const auto turn =
-      store.lock_connection();  // The floors are the connection's, so nobody else may raise them meanwhile.
+  // The floors are the connection's, so nobody else may raise them meanwhile.
+  const auto turn = store.lock_connection();
   store.guarded("claim", [&] {
     store.connection().stop_listening();
     refresh_scan_floors(store);

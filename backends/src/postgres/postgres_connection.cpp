@@ -1,5 +1,8 @@
 // Opens one of Waybill's own connections to PostgreSQL, sets up its session, and listens for the notifications that
 // announce commits.
+//
+// An idle relay runs LISTEN and takes an advisory lock, the "wake lock". The table's trigger sends NOTIFY only while
+// that lock is held, so writers do not pay for notifications while the relays are busy.
 
 #include "postgres/postgres_connection.hpp"
 
@@ -85,7 +88,8 @@ PGconn* connect_to(const PostgresOptions& options) {
     PQfinish(connection);
     connection = PQconnectdbParams(keys.data(), values.data(), 1);
   }
-  // Such a database keeps any bytes. Asked for UTF8, it would fail each query that meets one row which is not.
+  // An SQL_ASCII database stores any bytes. With the client encoding UTF8, it would fail each query that meets one row
+  // which is not valid UTF-8.
   if (const char* encoding = PQparameterStatus(connection, "server_encoding");
       encoding != nullptr && std::string_view(encoding) == "SQL_ASCII")
     (void)PQsetClientEncoding(connection, encoding);
@@ -110,6 +114,10 @@ Connection::Connection(const PostgresOptions& options)
   set_session(options);
 }
 
+// Sets the session's timeouts, search_path and planner settings. Sequential scans and some joins are turned off, so
+// that plans do not depend on the tables' statistics. The pipeline gets the statements that switch to the default
+// planner and back, for the queries that need it. Behind a pooler nothing may stay in the session, so the settings are
+// local, and the pipeline repeats them in each transaction.
 void Connection::set_session(const PostgresOptions& options) {
   const auto planner = [](bool uses_default_planner, std::string_view local) {
     return render(sql::postgres::set_planner, {{"scans", uses_default_planner ? "on" : "off"},
@@ -151,6 +159,10 @@ void Connection::begin() {
   pipeline_.begin();
 }
 
+// Asks writers to notify this connection, unless the table has no such trigger or a pooler is in between.
+// `take_wake_lock` returns 2 if this session has got the lock, and 1 if another relay has it, so that writers notify
+// anyway. It returns 0 while a transaction is open that has written without notifying. No notification will announce
+// that commit, so the relay must try again after wake_lock_retry_delay_.
 void Connection::listen() {
   if (!watched_table_oid_) {
     Statement& trigger = statements_.get(sql::postgres::wake_trigger).add(watched_table_);
@@ -161,7 +173,7 @@ void Connection::listen() {
   if (watched_table_oid_ == 0 || has_wake_lock_) return;
   const auto holder = first_integer(statements_.get(sql::postgres::take_wake_lock).add(*watched_table_oid_));
   has_wake_lock_ = holder == 2;
-  // Most writers commit within moments. Each try in vain doubles the pause, which the store limits.
+  // Most writers commit within moments, so the pause starts at 1 ms, and doubles with each failed try.
   const Duration pause =
       std::min<Duration>(2 * wake_lock_retry_delay_.value_or(Duration{500}), std::chrono::seconds{1});
   wake_lock_retry_delay_ = holder == 0 ? std::optional(pause) : std::nullopt;

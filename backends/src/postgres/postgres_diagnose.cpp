@@ -46,6 +46,7 @@ std::vector<Finding> role_findings(Store& store) {
 
 }  // namespace
 
+// Runs the query `check_NAME` of sql/postgres/queries. Its row says whether to warn, what was seen, and what to do.
 Finding run_server_side_check(Statements& statements, const char* name, const std::string& table) {
   return backends::checked(name, [&]() -> Finding {
     const Query row(statements.named(std::string("check_") + name).add(table));

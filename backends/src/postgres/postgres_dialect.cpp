@@ -7,6 +7,10 @@
 //
 // waybill_utf8() and waybill_json() are defined in sql/postgres/queries/adopted.sql, and return NULL for input that is
 // not UTF-8 or not JSON. Column::type has the names that the query `table_columns` reports.
+//
+// The table's alias is `t`, and in_row() gives a column's value in it. A "copy" is a column of a table of Waybill's,
+// with the alias `c`, into which a trigger copies the application's rows. sql_by_time_unit() picks one of four
+// expressions by the magnitude of a count since 1970: for seconds, milliseconds, microseconds or nanoseconds.
 
 #include "postgres/postgres_dialect.hpp"
 
@@ -205,8 +209,10 @@ class PostgresDialect final : public backends::Dialect {
                                         tag_sql_literal(RawValueTag::text) + " || " + text_of(in_row(column));
     return front + " || COALESCE(" + value + ", " + tag_sql_literal(RawValueTag::null) + ")";
   }
-  // waybill_json() splits its path at each dot, so a name with dots is replaced while it looks. A text can't hold a NUL
-  // or half of a surrogate pair, so a string with one keeps its escapes.
+  // Returns the string at the path without its quotes, or the JSON of any other value, or NULL for `null`.
+  // waybill_json() splits its path at each dot, so a name with dots is replaced in the document before the call, and
+  // restored after it. `#>>` with an empty path decodes a string's escapes. But a text can't hold a NUL or half of a
+  // surrogate pair, so a string with such an escape (`has_odd_escape`) only loses its quotes.
   std::string json_text_at_path_sql(const Column& column, const detail::JsonPath& path) const override {
     const auto renamed = [](const std::string& json, const std::string& from, const std::string& to) {
       return from == to ? json : "replace(" + json + ", '\"" + from + "\"', '\"" + to + "\"')";
@@ -290,7 +296,8 @@ class PostgresDialect final : public backends::Dialect {
     return {.name = column.name, .type = type, .collation = {}, .definition = type};
   }
   std::string index_column_sql(const Column& copy) const override { return quoted(copy.name); }
-  // The trigger keeps this SQL while the value's type changes.
+  // This SQL is stored in the trigger, and must still work after a migration has changed the value's type to or from
+  // bytea. So it tests the type when it runs.
   std::string as_copy_column_value(const std::string& value, const Column& copy) const override {
     const std::string text = "CAST(" + value + " AS text)";
     if (may_hold_bytes(copy)) return "COALESCE(" + bytea_or_null_sql(value) + ", convert_to(" + text + ", 'UTF8'))";

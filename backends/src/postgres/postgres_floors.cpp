@@ -1,6 +1,9 @@
 // Keeps the index scans of a claim short on PostgreSQL, where settled events leave dead entries at the start of the
 // indexes until a vacuum. The scans start at a "floor": an id below which no event is waiting. An occasional full
 // scan (a "sweep") finds rows that have appeared below it.
+//
+// There is one floor for new events, and one for all unsettled ones, which include retries and delayed events. Neither
+// may pass committed_up_to_id_, because a transaction with a lower id than those that are visible may still commit.
 
 #include "postgres/postgres_floors.hpp"
 
@@ -24,6 +27,13 @@ ClaimScanFloors::ClaimScanFloors(SessionValues& values)
       refresh_pacer_({0, kFloorRefreshInterval, kFloorRefreshInterval}, stopwatch_of(values.clock)),
       full_scan_pacer_(kFloorFullScanPacing, stopwatch_of(values.clock)) {}
 
+// Recomputes the floors if that is due. The query `floor_facts` scans from the current floor, or in a sweep from the
+// start. It returns these columns, each of which is NULL if there is no such row:
+// - 0: the first id of a new or leased event;
+// - 1: the first id of a failed or delayed event. Outside a sweep, it is the current floor if there is any such event;
+// - 2: the table's lowest id, only in a sweep;
+// - 3: its highest id;
+// - 4: the transactions that are writing to the table, separated by blanks.
 void ClaimScanFloors::refresh(Statements& statements) {
   const bool sweeps = full_scan_pacer_.is_due();
   if (!sweeps && !refresh_pacer_.is_due()) return apply();
@@ -55,7 +65,9 @@ void ClaimScanFloors::apply() noexcept {
   session_values_.unsettled_event_id_floor = unsettled_event_id_floor_;
 }
 
-// A writer locks the table or its sequence before it draws an id, and until its commit is visible.
+// A writer locks the table or its sequence before it draws an id, and holds that lock until its commit is visible. So
+// once all `writers` that were seen together with the id `highest` have ended, no row up to that id can still appear.
+// One such pair is awaited at a time.
 void ClaimScanFloors::advance_committed_id(std::int64_t highest, std::string_view writers) {
   const std::vector<std::string> open = backends::split_at(writers, " ");
   if (std::any_of(open.begin(), open.end(), [&](const std::string& one) { return awaited_writers_.contains(one); }))

@@ -1,5 +1,11 @@
-// Implements Pipeline, which sends several statements over a libpq connection in one round trip, and reads their
-// results.
+// Implements Pipeline, which sends several statements over a libpq connection in one round trip, and reads the results.
+//
+// send() queues the statements in libpq's pipeline mode, with an entry in expected_results_ for each. finish() reads
+// the results in the same order, and then throws the first error. begin() sends nothing: BEGIN travels with the first
+// statement of the transaction.
+//
+// session_ is set on a connection that Waybill owns. On an application's connection it is empty, and no BEGIN,
+// savepoint or setting is added.
 
 #include "postgres/postgres_pipeline.hpp"
 
@@ -67,6 +73,12 @@ Result Pipeline::receive() {
   return result;
 }
 
+// Returns the statements to send before and after a request, and those that clean up if it fails:
+// - BEGIN, if a transaction is wanted and not open yet. Behind a pooler, a request outside a transaction gets one of
+//   its own, with a COMMIT, because the session's settings must be repeated in each transaction there.
+// - A savepoint, so that an error undoes only this request. A transaction first runs without any. If its caller goes on
+//   after an error has aborted it, RepeatTransaction is thrown, and the repeated transaction uses savepoints.
+// - The switch to the planner's default settings and back, for a request that asks for them.
 Pipeline::SurroundingStatements Pipeline::surrounding_statements(bool uses_default_planner) {
   if (lost_connection_error_) throw ServerError(*lost_connection_error_);
   const PGTransactionStatusType status = PQtransactionStatus(connection_);
@@ -96,6 +108,8 @@ Pipeline::SurroundingStatements Pipeline::surrounding_statements(bool uses_defau
   return surrounding_statements;
 }
 
+// A request is prepared under a name at its second run, so that one that runs only once leaves nothing on the server.
+// That is never done behind a pooler, or on an application's connection.
 void Pipeline::send_request(Request& request) {
   std::vector<const char*> values;
   values.reserve(request.values.size());
@@ -145,6 +159,7 @@ void Pipeline::store_result(Result result, const ExpectedResult& expected) {
     expected.request->name = expected.name;
 }
 
+// Reads the expected results up to the rows of `streamed`, or all of them if that is null.
 void Pipeline::read_until(const Request* streamed) {
   for (; !expected_results_.empty(); expected_results_.pop_front()) {
     if (streamed != nullptr && expected_results_.front().request == streamed && expected_results_.front().name.empty())
@@ -226,7 +241,8 @@ void Pipeline::execute(const std::string& sql) {
   run_simple(script);
 }
 
-// COMMIT of an aborted transaction would succeed, with the tag ROLLBACK.
+// COMMIT of an aborted transaction would succeed, with the tag ROLLBACK. So surrounding_statements() is called in that
+// state, because it throws there.
 void Pipeline::commit() {
   if (PQtransactionStatus(connection_) == PQTRANS_INERROR) (void)surrounding_statements(false);
   uses_savepoints_ = uses_savepoints_ && has_statement_failed_;

@@ -46,6 +46,7 @@ class Pipeline {
   };
 
   explicit Pipeline(PGconn* connection) : connection_(connection) {}
+  /// Declares that Waybill owns the connection, and sets or replaces its settings.
   void own(Session session) { session_ = std::move(session); }
   /// Makes a setting hold from now on, in a session that is ours. No transaction may be open.
   void add_setting(const std::string& sql) { session_->is_pooled ? session_->settings.push_back(sql) : execute(sql); }
@@ -59,6 +60,7 @@ class Pipeline {
   /// Runs any number of statements without parameters.
   void execute(const std::string& sql);
 
+  /// Sends nothing. BEGIN goes out with the next statement.
   void begin(const char* isolation = "READ COMMITTED") noexcept {
     wants_transaction_ = true;
     isolation_ = isolation;
@@ -75,7 +77,7 @@ class Pipeline {
   void require_alive();
 
  private:
-  /// The statements around a request, and those that end them after an error.
+  /// The statements that are sent before and after a request, and the ROLLBACK that replaces `after` if it fails.
   struct SurroundingStatements {
     std::vector<std::string> before{};
     std::vector<std::string> after{};

@@ -37,7 +37,9 @@ std::string with_unused_index_name(Statements& statements, std::string create, c
   return create.replace(create.find(name), name.size(), *free);
 }
 
-/// Each statement of the script is a CREATE at the start of a line, except for the DO that creates waybill_append.
+/// Returns the tables, triggers, functions and indexes of the script that the database lacks, each with the statement
+/// that creates it. Each statement of the script is a CREATE at the start of a line, except for the DO that creates
+/// waybill_append. That one gets a CREATE in front for the moment, so that a single split finds them all.
 std::vector<MissingPart> missing_parts_of_script(Statements& statements, const std::string& script) {
   std::vector<MissingPart> missing;
   const std::string marked = backends::replaced_everywhere("\n" + render(script), "\nDO ", "\nCREATE DO ");
@@ -91,6 +93,8 @@ void update_append_function(backends::InitRun& run) {
   Statements& statements = run.statements();
   std::string advice;
   bool may_renew = false;
+  // The query returns whether the function is outdated, what is wrong, what to do, and whether this role may replace
+  // it.
   if (const Query row(statements.get(sql::postgres::check_function)); row->next() && row->integer(0) != 0) {
     advice = std::string(row->text(1)) + "; " + std::string(row->text(2));
     may_renew = row->integer(3) != 0;
@@ -109,6 +113,7 @@ void update_append_function(backends::InitRun& run) {
 void bring_up_to_date(backends::InitRun& run, Connection& connection, const PostgresOptions& options) {
   Statements& statements = run.statements();
   require_schema_version_visible(statements);
+  // This puts the schema of an existing store first on the search_path, so that new objects are created beside it.
   if (options.schema.empty()) (void)first_text(connection.statements().get(sql::postgres::create_beside_store));
   // The statements need waybill's own types, indexes and trigger. A dump of the schema alone has waybill_schema too.
   if (!options.convert && has_table(statements, backends::kOutboxName) && !has_table(statements, "waybill_schema"))

@@ -30,6 +30,7 @@ std::uint64_t declared_length(const std::string& type, std::uint64_t otherwise) 
   return bracket == std::string::npos ? otherwise : std::strtoull(type.c_str() + bracket + 1, nullptr, 10);
 }
 
+/// The size is the bits of an integer, the characters of a text, or the digits of a time's fraction.
 TypeCapacity type_kind_and_size(const std::string& type) {
   using enum TypeKind;
   constexpr std::array<std::pair<std::string_view, TypeCapacity>, 8> kMeasures{{{"smallint", {whole, 16}},
@@ -46,7 +47,9 @@ TypeCapacity type_kind_and_size(const std::string& type) {
   return {other, 0};
 }
 
-// Every type that gets an answer here is one that Prepared can read.
+// Returns a type that holds both the existing values and Waybill's: the real one if it is large enough. The result is
+// empty if the column can't be converted. PreparedStatement can read every real type for which there is a result, and
+// require_readable_columns() relies on that.
 std::string repaired_type_for(const ColumnShape& real, const ColumnShape& wanted) {
   const TypeCapacity is = type_kind_and_size(real.type);
   const TypeCapacity needed = type_kind_and_size(wanted.type);
@@ -76,6 +79,9 @@ std::string short_type_name(std::string_view long_name) {
   return replaced_everywhere(replaced_everywhere(std::move(type), " with time zone", ""), " without time zone", "");
 }
 
+/// Besides a column's name, type and default, `shape_columns` returns its collation if that is not deterministic (2),
+/// NOT NULL (4), whether it is an identity column (5), whether its type is a string or an enum (6), its place in the
+/// primary key (7), and the table's relkind (8).
 void read_columns(Statements& statements, TableShape& table) {
   std::map<std::int64_t, std::string> key;
   for (const Query row(statements.get(sql::postgres::shape_columns).add(table.name)); row->next();) {
@@ -97,13 +103,14 @@ void read_columns(Statements& statements, TableShape& table) {
   for (auto& [place, name] : key) table.primary_key.push_back(std::move(name));
 }
 
-/// Takes away the number that `free_index_name` has added.
+/// Returns `idx_a` for `idx_a_2`. The query `free_index_name` adds such a number if an index's own name is taken.
 std::string index_name_without_number(std::string_view index) {
   const std::size_t end = index.find_last_not_of("0123456789");
   return std::string(end + 1 < index.size() && index[end] == '_' ? index.substr(0, end) : index);
 }
 
-/// KeyShape::text is the name that a statement needs.
+/// `shape_keys` returns each index's name, its name as a statement must spell it, whether it is unique, and its
+/// columns, one a line. The second of these is kept in KeyShape::text, for DROP INDEX.
 TableShape read_table_shape(Statements& statements, const std::string& name) {
   TableShape table;
   table.name = name;

@@ -1,5 +1,9 @@
 // Implements backends::Statement for PostgreSQL: it numbers a statement's placeholders, binds its parameters, and reads
 // the values of the result's rows.
+//
+// Parameters are sent as text, and results come in the binary format. Besides `?` and `$1`, the SQL may have named
+// parameters, which the statement binds itself from SessionValues: `$now`, `$schema` (the prefix of Waybill's tables),
+// and `$new_floor` and `$open_floor`, the ids at which scans for new and for unsettled events start.
 
 #include "postgres/postgres_statement.hpp"
 
@@ -32,9 +36,12 @@ constexpr Oid kJsonb = 3802;
 
 constexpr Timestamp kLastTime = std::chrono::sys_days{std::chrono::year{10000} / 1 / 1} - Duration{1};
 
+// What each `{name}` in the SQL of sql/postgres stands for. publish_status is 0 for pending, 1 for in progress, and 3
+// for failed.
 constexpr std::array<backends::Substitution, 16> kSqlSubstitutions{{
     {"now", "$now"},
-    // sql/postgres/schema/0001_outbox.sql explains the spelling of these four.
+    // These four are the conditions of the partial indexes in sql/postgres/schema/0001_outbox.sql. The planner takes no
+    // hints, so `+ 0` is used to make an index match only the statements that spell their condition in the same way.
     {"is_new", "publish_status + 0 = 0 AND next_retry_time IS NULL AND deleted + 0 = 0"},
     {"is_leased", "publish_status + 0 = 1 AND deleted + 0 = 0"},
     {"is_waiting",
@@ -67,8 +74,9 @@ constexpr std::string_view kWaybillTableNames =
     "waybill_message_delivery waybill_message_stat_day waybill_note waybill_schema waybill_stat_day "
     "waybill_subscription waybill_subscription_held waybill_subscription_mark waybill_subscription_queue ";
 
-/// The search_path goes on behind the store's schema, for the application's triggers. Without the prefix, a table that
-/// is dropped or renamed would be found in another store.
+/// Puts the store's schema before each of Waybill's tables that the SQL names. The search_path has further schemas, for
+/// the application's triggers. So without the prefix, a table that is dropped or renamed would be found in another
+/// store.
 std::string with_schema_prefix(std::string sql, const std::string& prefix) {
   if (prefix.empty()) return sql;
   for (const std::string_view before : {"FROM ", "JOIN ", "INTO ", "UPDATE "})
@@ -86,7 +94,8 @@ std::string with_schema_prefix(std::string sql, const std::string& prefix) {
 
 PreparedStatement::PreparedStatement(Pipeline& pipeline, const SessionValues& session, std::string_view sql)
     : pipeline_(pipeline), session_(session) {
-  // The session's values are numbered after all others, so the first pass only counts.
+  // translate() copies the SQL, leaves quoted parts as they are, and turns each `?` and each named parameter into `$N`.
+  // The named ones are numbered after all of the caller's, so a first pass is needed to count those.
   const auto translate = [&] {
     std::string text;
     std::size_t marks = 0;

@@ -54,6 +54,8 @@ class PreparedStatement final : public Statement {
   [[nodiscard]] Timestamp time(int column) const override;
 
  private:
+  /// Where the next Query gets its rows: it runs the statement and holds them all, or receives them one by one, or
+  /// reads the result that the caller has already fetched with Pipeline::run().
   enum class RowSource { whole, streamed, fetched };
 
   void put(std::nullptr_t) override { bind_next_parameter(0, std::nullopt); }
@@ -81,8 +83,8 @@ class PreparedStatement final : public Statement {
   int row_index_{0};
   bool is_streaming_{false};
   RowSource next_row_source_{RowSource::whole};
-  mutable std::map<int, std::string>
-      converted_texts_;  ///< By column, for the types whose binary form is not their text.
+  /// Holds what text() returns for the types whose binary form is not their text, by column.
+  mutable std::map<int, std::string> converted_texts_;
 };
 
 /// Returns the quoted schema and a dot, or nothing for an empty name.

@@ -36,7 +36,12 @@ std::string database_of(const PostgresOptions& options) {
   return std::string(name != nullptr ? name : "PostgreSQL") + (options.schema.empty() ? "" : "." + options.schema);
 }
 
-/// Returns a part for each partial index that may have events of the page. The filter allows no finished event.
+/// Returns a query (a "part") for each partial index that may have events of the page. remote::read_parts() merges
+/// their results. The filter must allow no finished event.
+///
+/// A part selects its index by spelling the index's condition and order exactly, including each `+ 0`. The conditions
+/// {is_new}, {is_leased}, {is_waiting} (failed or delayed) and {is_unsettled} are defined in postgres_statement.cpp.
+/// {direction} becomes ASC or DESC.
 std::vector<remote::Part> unsettled_index_subqueries(const EventFilter& filter, const Page& page) {
   std::vector<remote::Part> parts;
   // No condition but the part's own may name an index, so those of the filter are hidden in an expression.

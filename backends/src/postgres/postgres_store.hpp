@@ -16,7 +16,9 @@ class Store final : public remote::Store {
   struct DirectClaimState {
     unsigned claims_left_to_skip{0};  ///< How many more claims skip the fast path.
     unsigned last_skip_count{0};      ///< The value that `claims_left_to_skip` got after the last try.
+    /// The time of the newest claim. If a claim's reply is lost, its events are those that were leased later.
     Timestamp last_claim_time{};
+    /// ClaimRequest::full_scan of the last claim. Another value asks for a scan from the start of the indexes.
     std::uint64_t full_scan{0};
   };
 

@@ -11,7 +11,10 @@
 namespace waybill::backends {
 namespace {
 
-// These texts are not in sql/, whose statements are part of every build.
+// These texts are not in sql/, whose statements are part of every build. TableWalk::prepare() fills them in: {events}
+// is the table or its archive, {range} limits the ids to a slice, and {conditions} is the filter.
+//
+// Returns the last id of a slice of 2,000 rows. It returns no row for a shorter slice, which is the final one.
 constexpr std::string_view kLastIdOfSliceSql = "SELECT id FROM {events} WHERE {range} ORDER BY id LIMIT 1 OFFSET 1999";
 /// The CASE keeps the planner from using another index, which it would read anew for each slice.
 constexpr std::string_view kRowsOfSliceSql =
@@ -76,6 +79,8 @@ class TableWalk {
     std::optional<std::int64_t> last{};
   };
 
+  /// Prepares one of the texts above, and binds the slice's ids. For a store on another table than biz_outbox_event,
+  /// Statements replaces that name with TableTexts::table, which shows the table with the outbox's columns.
   std::unique_ptr<Statement> prepare(std::string_view text, const Slice& slice) {
     Table& table = store_.table();
     const Driver& driver = table.view(View::all).driver();

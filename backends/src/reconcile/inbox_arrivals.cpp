@@ -70,6 +70,7 @@ class InboxArrivals final : public IArrivals {
   }
 
  private:
+  // The list is padded by repeating its last number, so that one prepared statement serves any count.
   std::vector<std::string> event_numbers_in_inbox(std::span<const std::string> numbers) {
     Statement& rows = database_->statements().get(lookup_sql_);
     for (std::size_t at = 0; at < kMaxListPlaceholders; ++at) rows.add(numbers[std::min(at, numbers.size() - 1)]);

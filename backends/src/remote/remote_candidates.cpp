@@ -1,5 +1,13 @@
 // Implements CandidateReader, which reads from a database server, without taking locks, the events that a claim may be
 // able to take.
+//
+// A new ("fresh") event is pending and has no due time. Retries and scheduled events have one, and are called "timed".
+// A "released" event is a new one whose retry_count is not 0. If the claim index has retry_count before the id, the
+// released events of each count form a "run" of their own, which needs its own query. index_front_ has the first few
+// entries of that index, and saves the queries whose answer it already shows.
+//
+// The queries are in sql/*/queries/claim.sql, where {lean} is the list of columns. The second argument of
+// Statements::get() is a constant whose address tells the variants of one query apart in the statement cache.
 
 #include "remote/remote_candidates.hpp"
 
@@ -46,6 +54,8 @@ Candidates CandidateReader::fresh(std::int64_t after, std::int64_t until, std::s
       most);
 }
 
+// Partitions are computed here from the aggregate's id, not by the server. So a claim that has only some of them reads
+// proportionally more rows, and keeps its own.
 Candidates CandidateReader::read_new_event_ids(std::int64_t after, std::size_t most) {
   constexpr ClaimIndexFront::Kind kFresh = ClaimIndexFront::Kind::fresh;
   const bool has_all = partitions_.all();
@@ -72,6 +82,7 @@ Candidates CandidateReader::read_due_of_aggregate(const Candidate::AggregateKey&
   return read(query.add(aggregate.first, aggregate.second).add_id(until).add(most));
 }
 
+// Collects the distinct retry counts of released events, with one index lookup for each, and returns whether any exist.
 bool CandidateReader::find_released_events() {
   constexpr ClaimIndexFront::Kind kFresh = ClaimIndexFront::Kind::fresh;
   retry_counts_of_released_.clear();
@@ -122,13 +133,17 @@ Candidates CandidateReader::keep_lowest_ids(Candidates candidates, std::size_t m
   return candidates;
 }
 
+/// `kept` is the condition that leaves out rows which are marked as deleted. Without it, MySQL can read the ids from
+/// the index alone.
 Statement& CandidateReader::new_events_query(std::string_view columns, std::string_view kept) {
   return statements_.get(
       statements_.text("look_new"), columns.data(),
       {{"lean", columns}, {"fresh", index_has_retry_count_ ? "AND retry_count = 0" : ""}, {"kept", kept}});
 }
 
-/// Binds `id >= ? AND id <= ?`.
+/// Binds `id >= ? AND id <= ?`. An `after` of 0 means the lowest possible id, and an `until` of kNoEnd the highest. Ids
+/// are signed on PostgreSQL and unsigned on MySQL, which id_before(-1, 0) tells. Either way, `lowest - 1` wraps around
+/// to the highest.
 Statement& CandidateReader::bind_id_range(Statement& query, std::int64_t after, std::int64_t until) const {
   const std::uint64_t lowest = statements_.driver().id_before(-1, 0) ? std::uint64_t{1} << 63U : 0;
   query.add_id(static_cast<std::int64_t>(after == 0 ? lowest : static_cast<std::uint64_t>(after) + 1));

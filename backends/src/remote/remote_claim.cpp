@@ -1,7 +1,18 @@
 // Implements ClaimScanner, which claims a batch of due events on a database server. ClaimPasses
-// (common/claim/claim_passes.hpp) decides how many retries, scheduled events and new events a batch gets. This file
-// finds them: it reads a page of candidates without locks, skips those that are blocked, and locks and updates the
-// rest. Such a scan is called a walk. It skips at most kQuantum blocked rows, and a later claim resumes it.
+// (common/claim/claim_passes.hpp) decides how many retries, scheduled events and new events a batch gets. It calls
+// begin_passes(), walk_timed() for the first two kinds, take_new() and end_passes(). This file finds the events: it
+// reads a page of candidates without locks, skips ("passes") those that are blocked, and locks and updates the rest.
+// Such a scan is called a walk. It skips at most kQuantum blocked rows, and a later claim resumes it.
+//
+// New events are found in one of two ways:
+// - If ordering, routes or the like may block events (constrained_), the walks go through NewEventCursor, which
+//   remembers how far the blocked rows reach.
+// - Otherwise only ids are read, and locked as they come. A large claim takes a shortcut, and reads only the ids after
+//   highest_claimed_new_id_, which avoids the dead index entries of settled events. At intervals, and whenever that
+//   finds too little, it scans from the start (scans_from_start_). That finds late commits with lower ids, and
+//   "released" events: those that are new again after an attempt.
+//
+// left() is the room that remains in the batch. The named statements are in sql/*/queries/claim.sql.
 
 #include "remote/remote_claim.hpp"
 
@@ -51,6 +62,8 @@ ClaimResult ClaimScanner::claim(const ClaimRequest& request, ClaimIndexFront fro
   return run_passes(request, connection_.now());
 }
 
+// Chooses how this claim finds new events. Returns false to leave out the shares of retries and scheduled events, which
+// a claim on the shortcut does if the last claim found none of them.
 bool ClaimScanner::begin_passes() {
   full_scan_pacer_.begin();
   scans_from_start_ = request_->limit < kMinClaimSizeForShortcut || full_scan_pacer_.is_due() ||
@@ -61,6 +74,7 @@ bool ClaimScanner::begin_passes() {
   return constrained_ || scans_from_start_ || !last_timed_pass_was_empty_;
 }
 
+// Returns whether retries and scheduled events may still be locked afterwards, to fill the remaining room.
 bool ClaimScanner::take_new() {
   last_timed_pass_was_empty_ = result_.events.empty();
   if (constrained_) {
@@ -96,6 +110,7 @@ void ClaimScanner::end_passes() {
       if (!event.next_retry_time) highest_claimed_new_id_ = std::max(highest_claimed_new_id_, event.id, id_before_);
 }
 
+// Runs a locking SELECT, and returns as many of its events as the byte budget allows. Sets now_ to the server's time.
 std::vector<Event> ClaimScanner::read_locked_events(Statement& scan) {
   std::vector<Event> events;
   std::size_t count = 0;
@@ -173,6 +188,9 @@ Candidates ClaimScanner::read_new_candidates() {
   return fresh;
 }
 
+// Claims from the listed new events, skipping those that other relays hold, and returns how many it has taken. `last`
+// is the last candidate that the locking read has reached. The next claim reads as many extra candidates as were
+// skipped up to there. If room is left and there may be more events, a walk goes on behind `last`.
 std::size_t ClaimScanner::claim_new_candidates(const Candidates& fresh) {
   budget_.begin_new();
   const std::size_t before = result_.events.size();
@@ -225,7 +243,8 @@ std::size_t ClaimScanner::follow(std::span<const std::int64_t> hints, std::int64
   return taken;
 }
 
-// One statement serves the hints of about a batch.
+// Hints are followed from the last to the first. So the aggregates of about a batch of them are read in one statement,
+// and kept for the rest of the claim.
 const std::optional<Candidate::AggregateKey>& ClaimScanner::aggregate_of_last_hint(
     std::span<const std::int64_t> hints) {
   if (!aggregate_by_hint_id_.contains(hints.back())) {

@@ -36,6 +36,7 @@ namespace waybill::remote {
 /// other partitions are skipped like blocked ones, so that a partition that lags costs the others little.
 class ClaimScanner final : public backends::ClaimPasses {
  public:
+  /// `seed_index` says that the claim index has retry_count as its third column.
   ClaimScanner(Connection& connection, backends::Table& table, bool seed_index);
 
   /// Claims events. Queries whose answer `front` already has are skipped, so it must have been read for this claim.
@@ -82,12 +83,12 @@ class ClaimScanner final : public backends::ClaimPasses {
   Candidates new_candidates_;                               ///< The new events to take, if none has to be skipped.
   std::set<Candidate::AggregateKey> exhausted_aggregates_;  ///< Aggregates in which a hint can find nothing more.
   bool scans_from_start_{true};                             ///< The claim scans from the start of the index.
-  std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>>
-      aggregate_by_hint_id_;  ///< The aggregates of hints.
+  /// The aggregate of each hint that was looked up, or nullopt if its row is gone.
+  std::unordered_map<std::int64_t, std::optional<Candidate::AggregateKey>> aggregate_by_hint_id_;
   // These are kept between claims.
   std::int64_t highest_claimed_new_id_{0};
-  std::size_t extra_candidates_to_read_{
-      0};                  ///< How many new events others had locked last time. That many more are read.
+  /// How many new events others had locked last time. That many more are read.
+  std::size_t extra_candidates_to_read_{0};
   Pacer full_scan_pacer_;  ///< Says when the next scan from the start of the index is due.
   bool last_timed_pass_was_empty_{false};
 };

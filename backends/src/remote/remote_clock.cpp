@@ -31,7 +31,9 @@ class ServerWaitRows final : public backends::StoredWaits {
     });
   }
 
-  // Only waybill writes the history of attempts.
+  // Returns whether the row's update_time can be believed. On MySQL, another program's UPDATE may have stamped it with
+  // a local time that lies ahead. Only Waybill writes the history of attempts, so a time that is no later than the last
+  // attempt is its own.
   bool trusts_change_time(const backends::StoredWait& row, Timestamp now) override {
     if (!may_be_local_time(row.wait, now)) return true;
     return store_.read("attempts", [&] {
@@ -102,6 +104,9 @@ class ServerWaitRows final : public backends::StoredWaits {
     return std::chrono::abs(time - *found->second) < kGracePeriodAfterUnlock;
   }
 
+  // Prepares the query `waits` or `restart_wait` for the events of one status. {end} is the column in which their wait
+  // ends. If the claim index has retry_count as its third column (seed_index()), {tries} and {by_tries} include that in
+  // the order by which `waits` pages.
   Statement& statement(std::string_view text, Status status) override {
     const bool seeds = store_.seed_index();
     const std::string number = std::to_string(static_cast<int>(status));

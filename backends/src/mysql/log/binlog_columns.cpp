@@ -1,5 +1,9 @@
 // Works out which columns the rows in a MySQL binary log have. By default the log has neither their names nor their
 // full types, and the table may have been altered since the rows were written.
+//
+// Three things are known. The table map, an event that precedes the rows, has a storage type for each column
+// (`map.images`). `shape` has the columns of the table's earlier rows, and says whether DDL has been logged since them.
+// `now` is the table's definition in the catalogue, which may be newer than the rows.
 
 #include "mysql/log/binlog_columns.hpp"
 
@@ -64,6 +68,13 @@ bool columns_match_table_map(const ColumnDefinitions& columns, const TableMap& m
          std::all_of(visible_end, map.images.end(), is_hidden);
 }
 
+/// Returns a name for each column of the table map, or an empty one where none is known. It takes the first of these
+/// that can be trusted:
+/// 1. the names in the log, which it has with binlog_row_metadata=FULL;
+/// 2. those of the earlier rows, if the number of columns is the same and no statement since may have moved any;
+/// 3. those of the current definition, if no later statement may have moved any. `moves_later` tells that by scanning
+///    the rest of the log, so it is called only if necessary;
+/// 4. `configured_names`, which is the URL's option `columns`.
 std::vector<std::string> column_names_for_table_map(const TableMap& map, const logs::TableShape& shape,
                                                     const backends::TableFacts& now,
                                                     const std::vector<std::string>& configured_names,
@@ -102,6 +113,9 @@ bool holds_bytes(const logs::Column& column) {
          type_matches_log({BinlogColumnType::vector}, column);
 }
 
+// Gives each name a full type: that of the earlier or of the current column of this name, whichever matches the type in
+// the log. The earlier one is tried first, unless the table may have been altered since. If neither matches, a type is
+// assumed from kDeclaredTypes.
 std::vector<logs::Column> columns_for_table_map(const TableMap& map, const logs::TableShape& shape,
                                                 const backends::TableFacts& now,
                                                 const std::vector<std::string>& configured_names,

@@ -37,7 +37,9 @@ const Library& loaded_library() {
   return library;
 }
 
-/// The first byte tells how many bytes the length has, and for a column whether zlib's own header is left out.
+/// Decompresses MariaDB's format: a head byte, the uncompressed length, and a zlib stream. The head's low three bits
+/// are the size of that length. In a column's value (`may_be_bare`), the next bit says that the stream has no zlib
+/// header.
 std::string inflated(std::string_view compressed, bool may_be_bare) {
   ByteReader input(compressed);
   const unsigned head = input.byte();
@@ -91,6 +93,8 @@ std::uint64_t read_length_encoded_integer(ByteReader& bytes) {
   return first < 252 ? first : bytes.little_endian(first == 252 ? 2 : first == 253 ? 3 : 8);
 }
 
+// A table map begins with the table's id, two bytes of flags, and the names of the database and the table. Each name
+// has a length before it and a NUL behind it.
 TableMapName read_table_name(ByteReader& body) {
   const auto name = [&] {
     const std::string_view text = body.bytes(body.byte());
@@ -102,6 +106,8 @@ TableMapName read_table_name(ByteReader& body) {
   return {id, name(), name()};
 }
 
+// The rest of a table map has a type byte for each column, the types' metadata (such as lengths), and a bitmap of the
+// nullable columns, which is skipped. Optional fields follow, each with a kind and a length.
 TableMap read_table_map(ByteReader body) {
   constexpr std::uint8_t kColumnNames = 4;
   TableMap map;
@@ -119,6 +125,9 @@ TableMap read_table_map(ByteReader body) {
   return map;
 }
 
+// A rows event has the table's id and flags, a block of extra data that begins with its own length (not in the `_v1`
+// types), the number of columns, a bitmap of the columns that are logged, and then the rows. In MariaDB's compressed
+// types, which have the highest numbers, only the rows are compressed.
 RowImages::RowImages(EventType type, std::string_view body, std::span<const ColumnLayout> images)
     : column_layouts_(images), unread_bytes_(body) {
   unread_bytes_.bytes(8);  // These are the table's id and flags.
@@ -136,6 +145,7 @@ RowImages::RowImages(EventType type, std::string_view body, std::span<const Colu
 
 bool RowImages::has(std::size_t column) const { return is_bit_set(present_columns_bitmap_, column); }
 
+// A row begins with a bitmap of its NULLs, which has a bit only for each logged column. The other values follow.
 bool RowImages::next(std::vector<std::optional<std::string_view>>& values) {
   if (unread_bytes_.empty()) return false;
   const std::string_view nulls = unread_bytes_.bytes((present_column_count_ + 7) / 8);
@@ -151,12 +161,14 @@ bool RowImages::next(std::vector<std::optional<std::string_view>>& values) {
 
 std::string uncompressed_event(std::string_view part) { return inflated(part, false); }
 
+// A first byte of 0 means that the value is stored uncompressed behind it.
 std::string uncompressed_column(std::string_view value) {
   if (value.empty() || value.front() == '\0') return std::string(value.substr(value.empty() ? 0 : 1));
   return inflated(value, true);
 }
 
-// The body begins with fields of a kind, a length and a value. Kind 0 ends them, and kind 2 is the method.
+// The body begins with fields, each of which has a kind, a length and a value. Kind 0 ends them. Kind 2 is the
+// compression method, where 0 means zstd. The transaction's events follow.
 TransactionPayload::TransactionPayload(std::string_view body) {
   ByteReader fields(body);
   std::uint64_t method = 0;

@@ -64,17 +64,18 @@ struct TableMapName {
 /// Reads the start of a table map's body.
 [[nodiscard]] TableMapName read_table_name(ByteReader& body);
 
+/// The event that describes a table before its rows. `images` says how each column's values are stored in a row.
 struct TableMap {
   std::vector<ColumnLayout> images{};
   std::vector<std::string> names{};  ///< The log has them only with binlog_row_metadata=FULL.
 };
-/// Reads the rest of that body.
+/// Reads what follows the part of a table map's body that read_table_name() has consumed.
 [[nodiscard]] TableMap read_table_map(ByteReader body);
 
 /// The rows that one event inserts or deletes.
 class RowImages {
  public:
-  /// The body must outlive this object. The images are those of the table map before it.
+  /// The body must outlive this object. `images` is TableMap::images of the table map that precedes the event.
   RowImages(EventType type, std::string_view body, std::span<const ColumnLayout> images);
 
   /// Returns false for a column that binlog_row_image has left out. Its values read as NULL.

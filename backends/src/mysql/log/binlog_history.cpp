@@ -1,5 +1,12 @@
 // Finds places in a MySQL or MariaDB server's binary log, and decides whether a saved position belongs to that log. It
 // compares files where it can, because a restored server gives the same GTIDs to other transactions.
+//
+// A LogPosition is all that a reader has saved. Its `at` is the "place" (BinlogPosition): a file with an offset, and a
+// set of GTIDs. Its `server` and `node` name the server that it was read from: MySQL by its UUID, and MariaDB by its
+// server id, host and port.
+//
+// A server refuses a place that it can't serve only when the dump is read. So a loop that opens a BinlogStream and just
+// waits for its first event is a test of the place.
 
 #include "mysql/log/binlog_history.hpp"
 
@@ -91,6 +98,9 @@ BinlogPosition BinlogStartPosition::asked() const {
   return wanted;
 }
 
+// Files can be compared only on the server that wrote the position. There it fits if its file still exists, is long
+// enough and was created in the same second, and if the server has executed its GTIDs. If the file has been purged, the
+// GTIDs decide. Without GTIDs such a position counts as fitting, and the stream then reports the gap.
 FileMatch match_position_by_file(const logs::LogPosition& position, const BinlogPosition& place,
                                  const BinlogServerQueries& server) {
   // MariaDB has no server UUID, and a position of version 0.2 does not identify a MariaDB server at all.
@@ -128,6 +138,9 @@ BinlogHistory::PositionMatch BinlogHistory::fit(const logs::LogPosition& positio
   return fit;
 }
 
+// Handles a position of which the files say nothing, as after a failover. If it is from another MySQL server, its GTIDs
+// are compared with those that this one has executed, and adjusted. MariaDB has no UUIDs, and gets only the final test
+// of whether the server accepts the GTIDs.
 BinlogHistory::PositionMatch BinlogHistory::match_position_by_gtids(const logs::LogPosition& position,
                                                                     PositionMatch fit) {
   GtidSet& gtids = fit.start.place.gtids;
@@ -146,7 +159,8 @@ BinlogHistory::PositionMatch BinlogHistory::match_position_by_gtids(const logs::
     // A writable server that lacks some transactions may use their GTIDs again, so they must not count as read.
     const GtidSet shared = server_.subtract_gtids(gtids.text(), unexecuted_gtids);
     if (!server_.is_read_only()) gtids = shared;
-    // While the log has a transaction that was read, all that is purged lies before the position.
+    // If the log still has a transaction that was read, all purged ones lie before the position. They are added to the
+    // set, because the server refuses a reader that lacks any of them. Subtracting "" only merges the two lists.
     const std::string purged = server_.purged();
     if (!server_.subtract_gtids(shared.text(), purged).text().empty())
       gtids = server_.subtract_gtids(gtids.text() + "," + purged, "");
@@ -177,6 +191,7 @@ BinlogPosition BinlogHistory::with_file_start_time(BinlogPosition end) {
   return end;
 }
 
+// Files are compared by their creation times, because their numbers begin again after a reset of the log.
 std::optional<BinlogPosition> BinlogHistory::first_file_after(const BinlogPosition& place) {
   const std::vector<BinlogServer::File> files = server_.files();
   auto first = files.end();
@@ -189,6 +204,8 @@ std::optional<BinlogPosition> BinlogHistory::first_file_after(const BinlogPositi
   return first == files.end() ? std::nullopt : std::optional(start_of_file(first->name));
 }
 
+// `place` is the argument of --seek: `end`, a time, FILE:OFFSET or a set of GTIDs. A time gives the start of the last
+// file that was created before it, and an offset within a transaction gives the start of that transaction.
 BinlogStartPosition BinlogHistory::seek(const std::string& place) {
   if (place == "end") return {with_file_start_time(server_.log_end())};
   const std::vector<BinlogServer::File> files = server_.files();
@@ -227,6 +244,9 @@ BinlogStartPosition BinlogHistory::seek(const std::string& place) {
   return start;
 }
 
+// A server with gtid_mode=ON refuses to stream transactions without GTIDs ("anonymous" ones), but SHOW BINLOG EVENTS
+// still lists them. This pages through that list up to the first GTID, and throws if an insert into the table would be
+// skipped. Of each row it uses column 1 (the event's offset), 2 (its type), 4 (its end) and 5 (its description).
 BinlogPosition BinlogHistory::skip_anonymous_transactions(const BinlogPosition& from, const FollowedTable& table) {
   const BinlogPosition end = server_.log_end();
   std::set<std::string> ids;

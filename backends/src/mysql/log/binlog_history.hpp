@@ -30,8 +30,8 @@ struct BinlogServerQueries {
   std::string uuid;
   std::string node;
   std::function<std::vector<BinlogServer::File>()> files;
-  std::function<std::uint32_t(const std::string& file)>
-      file_creation_time;  ///< As BinlogPosition::file_created_unix_seconds.
+  /// Returns the file's creation time, as in BinlogPosition::file_created_unix_seconds.
+  std::function<std::uint32_t(const std::string& file)> file_creation_time;
   std::function<bool(const GtidSet&)> has_executed;
 };
 
@@ -61,13 +61,15 @@ class BinlogHistory {
 
   BinlogHistory(const MysqlOptions& login, BinlogServer& server) : login_(login), server_(server) {}
 
+  /// Compares a saved position with this server's log, by files if possible and otherwise by GTIDs.
   [[nodiscard]] PositionMatch fit(const logs::LogPosition& position);
   [[nodiscard]] BinlogPosition log_start() { return start_of_file(server_.files().front().name); }
   /// Returns the end of the log with the time at which its file was begun.
   [[nodiscard]] BinlogPosition with_file_start_time(BinlogPosition end);
   /// Returns the start of the files that were begun after the one of that place, if there are any.
   [[nodiscard]] std::optional<BinlogPosition> first_file_after(const BinlogPosition& place);
-  /// Takes a place as seek_log() does. For a time it returns a place before it. Throws ConfigError too.
+  /// Resolves the argument of --seek: `end`, a time, FILE:OFFSET or a set of GTIDs. For a time it returns the start of
+  /// the file that was being written then. Throws ConfigError if the text names no place in this log.
   [[nodiscard]] BinlogStartPosition seek(const std::string& place);
   /// Returns the place after the transactions without GTIDs that follow `from`, which a server with gtid_mode=ON
   /// refuses to send. Throws with advice if they insert into the table, since skipping them would lose events.

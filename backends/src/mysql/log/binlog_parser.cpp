@@ -1,5 +1,10 @@
 // Implements BinlogParser, which finds the committed inserts into the followed tables among the events of a MySQL or
 // MariaDB binary log. It holds a transaction's rows back until it is known that they were committed.
+//
+// A transaction in the log consists of a GTID event (anonymous if GTIDs are off), a table map and rows events for each
+// statement, and an XID event or a COMMIT. DDL is a transaction of one query event. The table maps and rows of the
+// followed tables are buffered in open_transaction_, because ROLLBACK TO or XA ROLLBACK may still undo them. At the end
+// of the transaction they are passed to the handler, and only then does committed_position_ move.
 
 #include "mysql/log/binlog_parser.hpp"
 
@@ -41,6 +46,7 @@ void BinlogParser::set_target_end(BinlogPosition end) {
   has_reached_end_ = is_at_end();
 }
 
+// The lengths of the file names are compared first, because the number at the end of a name may gain a digit.
 bool BinlogParser::is_at_end() const {
   return std::tuple(committed_position_.file.size(), std::string_view(committed_position_.file),
                     last_event_end_offset_) >=
@@ -52,6 +58,8 @@ std::pair<std::string_view, std::uint32_t> BinlogParser::received_file_and_offse
   return {committed_position_.file, last_event_end_offset_};
 }
 
+// Handles one event. It comes from the buffer while that is being passed on, or else from the compressed transaction
+// that is being unpacked, or else from the server.
 bool BinlogParser::advance(Duration wait) {
   if (is_emitting_held_events_) {
     emit_next_held_event();
@@ -66,6 +74,9 @@ bool BinlogParser::advance(Duration wait) {
   return true;
 }
 
+// Strips the event's checksum, and keeps track of the file and the offset. A rotate event names the file and the offset
+// at which the log goes on. Each file begins with a format event, whose fifth byte from the end is 1 if the file's
+// events have checksums. An offset has 32 bits, so one that falls within a transaction has wrapped around.
 void BinlogParser::handle_event_from_server(std::string_view event) {
   const EventHeader header = EventHeader::of(event);
   if (event.size() < EventHeader::kSize + (has_checksums_ ? kChecksumBytes : 0))
@@ -101,6 +112,7 @@ void BinlogParser::handle_event(std::string_view event) {
   ByteReader body(event.substr(EventHeader::kSize));
   if (type == gtid || type == anonymous_gtid || type == tagged_gtid || type == mariadb_gtid) return begin(header, body);
   if (type == incident) {
+    // The server logs an incident when it has failed to log some changes, which may have been inserts.
     handler_.on_table_statement({StatementEffect::inserts}, "an incident in " + committed_position_.file, {});
     if (!open_transaction_) committed_position_.offset = last_event_end_offset_;
     if (open_transaction_) end_transaction();
@@ -145,6 +157,8 @@ void BinlogParser::handle_insert_event(std::string_view event, std::uint64_t tab
   if (!table->second.former_name_in_pattern.empty()) table_.stray_shards.insert(table->second.former_name_in_pattern);
 }
 
+// Opens a transaction at its GTID event. MariaDB logs no BEGIN, and flags a transaction of a single statement as
+// "standalone" instead.
 void BinlogParser::begin(const EventHeader& header, ByteReader body) {
   if (open_transaction_ && open_transaction_->rows.size() > 0)
     logs::throw_corrupt_log_message(transaction_name() + " has rows, and no end");
@@ -170,6 +184,9 @@ void BinlogParser::begin(const EventHeader& header, ByteReader body) {
   }
 }
 
+// Handles a statement that is logged as text. The body has the thread id and the execution time (8 bytes), the length
+// of the default database's name, an error code (2), the length of the status variables, and 13 more bytes for LOAD
+// DATA. The status variables, the database's name with a NUL, and the SQL follow.
 void BinlogParser::handle_query_event(EventType type, ByteReader body) {
   body.bytes(8);
   const std::uint8_t database_size = body.byte();
@@ -212,6 +229,9 @@ void BinlogParser::handle_query_event(EventType type, ByteReader body) {
   }
 }
 
+// A two-phase XA transaction is logged as two transactions. The first has the rows and ends with a prepare event, at
+// which they move to prepared_xa_transactions_. The second has only XA COMMIT or XA ROLLBACK. A commit takes the rows
+// over and passes them on as its own.
 void BinlogParser::handle_xa_statement(std::string_view sql) {
   const std::string_view verb = detail::cut_word(sql);
   if (verb == "START") open_transaction_->has_begin = open_transaction_->is_xa = true;
@@ -224,6 +244,8 @@ void BinlogParser::handle_xa_statement(std::string_view sql) {
   end_transaction();
 }
 
+// A transaction without XA or savepoints is taken to be committed, so its rows are passed on whenever the buffer's
+// memory is full. Any other spills into a file.
 void BinlogParser::buffer_until_commit(std::string_view event) {
   open_transaction_->rows.add(event);
   is_emitting_held_events_ = open_transaction_->rows.size() >= TransactionEventBuffer::kMaxBytesInMemory &&
@@ -235,6 +257,8 @@ void BinlogParser::end_transaction() {
   if (open_transaction_->rows.size() == 0) emit_next_held_event();
 }
 
+// Passes one buffered event to the handler. When none is left and the transaction has ended, it moves the position
+// behind the transaction and closes it.
 void BinlogParser::emit_next_held_event() {
   if (const std::optional<std::string_view> event = open_transaction_->rows.next()) {
     const EventType type = EventHeader::of(*event).type;
@@ -256,6 +280,7 @@ void BinlogParser::emit_next_held_event() {
   open_transaction_.reset();
 }
 
+// Returns SOURCE:NUMBER for a transaction with a GTID, and otherwise FILE:OFFSET@TIME.
 std::string BinlogParser::transaction_name() const {
   if (open_transaction_->gtid.number != 0)
     return open_transaction_->gtid.source + ":" + std::to_string(open_transaction_->gtid.number);

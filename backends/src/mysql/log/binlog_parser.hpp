@@ -1,6 +1,6 @@
 #pragma once
-// Finds the committed inserts into the followed tables among the events of a binary log. It has no connection of its
-// own.
+// Finds the committed inserts into the followed tables among the events of a binary log. The parser has no connection
+// of its own, and gets the events from its Handler.
 
 #include <list>
 #include <map>
@@ -77,8 +77,8 @@ class BinlogParser {
   };
   struct MappedTable {
     bool is_followed{false};
-    std::string former_name_in_pattern{};  ///< For a shard that was renamed out of the pattern, the name that it had in
-                                           ///< the pattern.
+    /// For a table that was renamed out of the pattern of followed tables, the name that it had in the pattern.
+    std::string former_name_in_pattern{};
   };
   struct PreparedXaTransaction {
     std::string xid;
@@ -109,12 +109,12 @@ class BinlogParser {
   bool has_checksums_{false};
   bool has_reached_end_{false};
   bool is_emitting_held_events_{false};  ///< advance() is passing the held events of open_transaction_ to the handler.
-  std::map<std::uint64_t, MappedTable>
-      mapped_tables_;  ///< By the ids of the tables that the open transaction has mapped.
+  /// The tables for which the open transaction has had a table map, by their ids in the log.
+  std::map<std::uint64_t, MappedTable> mapped_tables_;
   std::optional<TransactionPayload> compressed_transaction_;
   std::optional<Transaction> open_transaction_;
-  std::list<PreparedXaTransaction>
-      prepared_xa_transactions_;  ///< The oldest is first. Only those with rows of the table are here.
+  /// The prepared XA transactions that have rows of a followed table, the oldest first.
+  std::list<PreparedXaTransaction> prepared_xa_transactions_;
   /// The prepared transaction that open_transaction_ commits or rolls back.
   std::list<PreparedXaTransaction>::iterator ending_xa_transaction_{prepared_xa_transactions_.end()};
 };

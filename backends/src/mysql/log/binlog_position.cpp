@@ -1,5 +1,9 @@
 // Parses, prints and compares places in a MySQL or MariaDB binary log: a file with an offset, and a set of global
 // transaction ids (GTIDs).
+//
+// MySQL writes a set as `UUID:1-5:8,UUID:TAG:1-3`, with ranges of transaction numbers for each "source": a server's
+// UUID, which may have a tag. MariaDB writes `DOMAIN-SERVER-NUMBER` for the last transaction of each replication
+// domain, as in `0-1-42,1-2-7`. GtidSet holds either form.
 
 #include "mysql/log/binlog_position.hpp"
 
@@ -15,7 +19,8 @@ namespace {
 
 constexpr std::size_t kUuidLength = 36;
 
-/// Reads a number of MySQL's serialization library, whose first byte ends in a one for each further byte.
+/// Reads a variable-length integer of MySQL's serialization library. The number of consecutive one bits at the low end
+/// of its first byte is the number of bytes that follow.
 std::uint64_t read_serialized_varint(logs::ByteReader& bytes) {
   const std::uint8_t first = bytes.byte();
   const auto more = static_cast<unsigned>(std::countr_one(first));
@@ -32,8 +37,9 @@ Gtid Gtid::read_mysql_event(logs::ByteReader& body) {
   return {backends::uuid_text(body.bytes(16)), body.little_endian(8)};
 }
 
-// After a version, a size and the last field that can't be ignored, each field follows its number: flags, the UUID byte
-// by byte, the transaction's number with a sign in its lowest bit, and the tag.
+// The body is a series of such integers. It begins with a version, a size, and the id of the last field that can't be
+// ignored. Then each field is preceded by its id: the flags, the UUID (one integer for each byte), the transaction's
+// number (with a sign in its lowest bit), and the tag. The six integers before the UUID are skipped.
 Gtid Gtid::read_tagged_event(logs::ByteReader& body) {
   for (int skipped = 0; skipped < 6; ++skipped) read_serialized_varint(body);
   std::string uuid;
@@ -82,7 +88,9 @@ std::string GtidSet::text() const {
   return backends::list_of(parts, ",");
 }
 
-// A set with tags has the format's number on both sides of the count, and a tag behind each UUID.
+// Encodes a MySQL set for COM_BINLOG_DUMP_GTID: the number of sources, and for each its UUID, the number of its ranges,
+// and each range's first number and exclusive end. In a set with tags, the first and the last byte of the count are 1,
+// which names that format, and each UUID is followed by its tag.
 std::string GtidSet::encoded() const {
   const bool has_tags = std::any_of(ranges_by_source_.begin(), ranges_by_source_.end(),
                                     [](const auto& one) { return one.first.size() > kUuidLength; });
@@ -102,6 +110,8 @@ std::string GtidSet::encoded() const {
   return bytes;
 }
 
+// A source that is shorter than a UUID is MariaDB's, and replaces the last GTID of its domain. MySQL's number extends
+// the range before it or begins a new one, which is merged with the next range if they then touch.
 void GtidSet::add(const Gtid& gtid) {
   if (gtid.source.size() < kUuidLength) {
     last_gtid_by_domain_[gtid.source.substr(0, gtid.source.find('-'))] = gtid;

@@ -1,5 +1,8 @@
 // Implements BinlogServer, the queries that a reader of the binary log sends to a MySQL or MariaDB server: its
 // settings, log files, GTIDs and locks, and whether it meets the reader's requirements.
+//
+// MySQL has no replication slots. Here "slot" is only the name that identifies a log source (the URL option `slot`),
+// and the slot's lock is a pair of GET_LOCK() locks that keeps a second reader of that source out.
 
 #include "mysql/log/binlog_server.hpp"
 
@@ -19,6 +22,7 @@ constexpr const char* kBinlogVariablesSql = R"(SHOW GLOBAL VARIABLES WHERE Varia
     'group_replication_group_name', 'group_replication_single_primary_mode'))";
 constexpr const char* kGroupMemberStateSql =
     "SELECT member_state FROM performance_schema.replication_group_members WHERE member_id = @@server_uuid";
+// Takes the two lock_names(). Returns the id of the connection that holds the first lock but not the second, or 0.
 constexpr std::string_view kForeignLockHolderSql = "SELECT COALESCE(NULLIF(IS_USED_LOCK(?), IS_USED_LOCK(?)), 0)";
 constexpr std::string_view kTakeSlotLockSql = "SELECT GET_LOCK(?, 1)";
 
@@ -70,8 +74,8 @@ bool BinlogServer::logs_replicated_writes() const {
   return variable("log_slave_updates") == "ON" || variable("log_replica_updates") == "ON";
 }
 
-// MariaDB requires a further privilege for the replica status. Without it, only the number of running replicas is
-// visible.
+// Returns `running` if some replication channel has both its I/O thread and its SQL thread running. MariaDB requires a
+// further privilege for the replica status. Without it, only the number of running replicas is visible.
 BinlogServer::ReplicationState BinlogServer::replication_state() try {
   constexpr unsigned long kRenamedIn = 80022;
   std::vector<std::string> names;
@@ -107,7 +111,9 @@ BinlogServer::ReplicationState BinlogServer::group_membership_state() try {
   return ReplicationState::unknown;
 }
 
-// A promoted replica may keep its stopped channel. That is no problem if the last events were written on this server.
+// Returns why the application's commits do not reach this server's log, or nothing. `transaction` names the last one
+// that had events, as SOURCE:NUMBER or, without a GTID, as FILE:OFFSET@TIME. A promoted replica may keep its stopped
+// channel. That is no problem if that transaction was written on this server.
 std::optional<Finding> BinlogServer::replication_problem(const std::string& transaction) {
   const auto finding = [](const char* seen, const char* advice) {
     return requirement_finding(false, "log-replica", seen, advice);
@@ -130,6 +136,8 @@ std::optional<Finding> BinlogServer::replication_problem(const std::string& tran
                  "START REPLICA, or if it was promoted, RESET REPLICA ALL");
 }
 
+// Returns one row with the columns 0: the current file, 1: its end, 2: binlog_do_db, 3: binlog_ignore_db, and on MySQL
+// 4: the executed GTIDs.
 BinlogServer::Rows BinlogServer::log_status() {
   constexpr unsigned long kRenamedIn = 80200;
   const bool has_old_name = is_mariadb_ || mysql_get_server_version(connection_.handle()) < kRenamedIn;
@@ -170,6 +178,7 @@ std::vector<Finding> BinlogServer::requirements() {
     findings.push_back(
         requirement_finding(false, "log-replica", "the server's log lacks what it gets from other servers",
                             "put log_slave_updates into its configuration and restart it, or follow the primary"));
+  // log_status() needs both the log and the rights, which are the first and the fourth finding.
   if (findings.front().level != Finding::Level::ok || findings[3].level != Finding::Level::ok) return findings;
   const std::string database = query_unprepared("SELECT DATABASE()").at(0).at(0);
   const std::vector<std::string> status = log_status().at(0);
@@ -235,6 +244,7 @@ Timestamp BinlogServer::now() {
   return Timestamp{Duration{detail::parse_number<std::int64_t>(micros.at(0).at(0)).value_or(0)}};
 }
 
+// Returns the GTIDs that precede the file. MySQL lists them in the file's second event, Previous_gtids.
 GtidSet BinlogServer::gtids_before(const std::string& file) {
   const std::string name = backends::enclosed(file, '\'');
   if (is_mariadb_) return GtidSet::parse(query_unprepared("SELECT BINLOG_GTID_POS(" + name + ", 4)").at(0).at(0));

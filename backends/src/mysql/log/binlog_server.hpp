@@ -1,6 +1,6 @@
 #pragma once
-// The SQL queries that a reader of the binary log sends to a MySQL or MariaDB server, apart from streaming the log
-// itself.
+// The SQL queries that a reader of the binary log sends to a MySQL or MariaDB server. The log itself is streamed by
+// BinlogStream.
 //
 // MySQL has no replication slots. Here "slot" is only the name that identifies a log source (the URL option `slot`),
 // and the slot's lock is a GET_LOCK() lock that keeps a second reader of that source out.
@@ -25,7 +25,8 @@ class BinlogServer {
 
   /// Returns an empty text for a variable that this server lacks.
   [[nodiscard]] std::string variable(const std::string& name) const;
-  /// The next two return the texts of LogPosition::server and LogPosition::node.
+  /// The next two identify the server in a position. uuid() is empty on MariaDB, and node() is MariaDB's server id,
+  /// host and port, and empty on MySQL.
   [[nodiscard]] std::string uuid() const { return variable("server_uuid"); }
   [[nodiscard]] std::string node() const;
   [[nodiscard]] bool has_gtids() const { return is_mariadb_ || variable("gtid_mode") == "ON"; }
@@ -62,7 +63,8 @@ class BinlogServer {
   void await_logged_transactions();
   /// Takes the slot's lock, which this connection then holds until it ends. Returns false if another connection has it.
   [[nodiscard]] bool try_take_slot_lock();
-  /// Returns the id of the connection that holds the slot's lock, unless it has shown that it follows this database.
+  /// Returns the id of the connection that holds the slot's lock. Returns nullopt if there is none, or if it also holds
+  /// the lock for this slot and database, which shows that it is a relay of this same source.
   [[nodiscard]] std::optional<std::int64_t> foreign_holder();
 
  private:

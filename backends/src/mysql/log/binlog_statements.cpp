@@ -1,6 +1,6 @@
 // Works out what an SQL statement in a MySQL binary log means for the followed tables, such as a rename or a change of
-// columns. The log has all DDL as text. This code only scans for keywords and names, and does not parse the whole
-// statement.
+// columns. The log has all DDL as text. This code only scans for keywords and names, and does not parse the statement
+// in full. The `database` parameters are the default database of the statement's session.
 
 #include "mysql/log/binlog_statements.hpp"
 
@@ -17,7 +17,8 @@ namespace {
 
 bool is_quote(char c) { return c == '`' || c == '"' || c == '\''; }
 
-/// Skips blanks too. The server runs what stands in `/*!50100 ... */`, so of such a comment only the marks are skipped.
+/// Skips blanks and comments. The server runs what stands in `/*!50100 ... */`, so of such a comment only the
+/// delimiters and the version are skipped.
 void skip_comments(std::string_view& sql) {
   const auto skip_past = [&](std::string_view end) {
     const std::size_t at = sql.find(end);
@@ -57,6 +58,7 @@ std::string_view consume_token(std::string_view& sql) {
   return token;
 }
 
+/// `words` is a list in lower case with a blank before and after each word, such as " drop rename ".
 bool is_one_of(std::string_view token, std::string_view words) {
   return !token.empty() && words.find(' ' + detail::folded(token) + ' ') != std::string_view::npos;
 }
@@ -72,6 +74,8 @@ struct StatementFacts {
   bool has_select_keyword{false};
 };
 
+/// Returns whether this word of an ALTER TABLE may move, rename or drop a column. FIRST, AFTER and CHANGE always count.
+/// DROP and RENAME count unless the next word in `rest` shows that they are about something else, such as an index.
 bool is_column_reorder_clause(std::string_view word, std::string_view rest) {
   constexpr std::string_view kNoColumns = " index key primary foreign constraint check default partition ";
   if (!is_one_of(word, " drop rename ")) return is_one_of(word, " first after change ");
@@ -79,7 +83,9 @@ bool is_column_reorder_clause(std::string_view word, std::string_view rest) {
   return rest.empty() || is_quote(rest.front()) || !is_one_of(consume_token(rest), kNoColumns);
 }
 
-/// Collects those facts. With `stops`, the scan ends at the statement's first name.
+/// Scans a statement behind its verb. Any word counts as a followed table if it has such a table's name. `is_first`
+/// holds until the first name, so it passes over modifiers such as IF NOT EXISTS. With `stops` the scan ends after that
+/// name, which is the target of an INSERT.
 StatementFacts scan_statement(const FollowedTable& table, std::string_view database, std::string_view sql, bool stops) {
   StatementFacts facts;
   bool is_first = true;
@@ -129,7 +135,8 @@ StatementEffect effect_of_ddl(std::string_view verb, const StatementFacts& facts
              : alters;
 }
 
-/// MariaDB logs a statement with the `SET STATEMENT … FOR` or the `ANALYZE` that stood before it.
+/// Cuts off the statement's verb, and returns it. MariaDB also logs a `SET STATEMENT … FOR` or an `ANALYZE` that stood
+/// before the verb, so these are skipped.
 std::string_view consume_verb(std::string_view& sql) {
   std::string_view verb = consume_token(sql);
   while (is_one_of(verb, " set ") && is_one_of(consume_token(sql), " statement ")) {
@@ -214,7 +221,8 @@ bool is_multibyte_lead_byte(std::uint64_t collation, unsigned char byte) {
 
 }  // namespace
 
-// Each variable is a code and a value whose length only the code tells. Both servers write these five first.
+// A query event's status variables are the settings of its session. Each is a code and a value whose length only the
+// code tells, so an unknown one can't be skipped. Both servers write the five below before any other.
 SessionQuoting SessionQuoting::from_status_variables(std::string_view variables) {
   enum StatusVariableCode : std::uint8_t { flags = 0, sql_mode = 1, auto_increment = 3, charset = 4, catalog = 6 };
   constexpr std::uint64_t kAnsiQuotes = 1U << 2U;
@@ -240,6 +248,9 @@ SessionQuoting SessionQuoting::from_sql_mode(std::string_view names) {
   return {has("NO_BACKSLASH_ESCAPES"), has("ANSI_QUOTES")};
 }
 
+// Rewrites a statement so that consume_token() finds the end of each quoted part, whatever the session's settings were.
+// A backslash that was no escape is doubled. A second byte of a character that looks like a backslash or a backtick
+// becomes `_`.
 std::string with_default_quoting(std::string_view sql, const SessionQuoting& quoting) {
   std::string plain;
   plain.reserve(sql.size());
@@ -280,6 +291,12 @@ std::string FollowedTable::qualified_table_name(std::string_view in_database, st
   return ignores_case ? detail::folded(whole) : whole;
 }
 
+// Tracks tables through CREATE, RENAME and DROP. `renamed` maps the current name of each table that has left a followed
+// name to that name, which is called `vacant` below. `stray_shards` lists, by their vacant names, those of them that
+// have got rows outside the pattern. There are three cases:
+// - A table gets a followed name. That ends the tracking of any other table that has left this name.
+// - A table is dropped.
+// - A table that has or had a followed name gets another that is not followed, and is entered into `renamed`.
 std::vector<FollowedTable::Change> FollowedTable::follow_renames(std::string_view in_database, std::string_view sql) {
   std::vector<Change> changes;
   for (const auto& [from, to] : name_changes(in_database, sql)) {
@@ -301,6 +318,8 @@ std::vector<FollowedTable::Change> FollowedTable::follow_renames(std::string_vie
   return changes;
 }
 
+// Finds each table that is written to, and takes any other name before a `(` for the call of a routine. ON DUPLICATE
+// KEY UPDATE counts as an update of the last table, and REPLACE as both an insert and a delete.
 std::set<WriteOrCall> writes_and_calls_in(std::string_view database, std::string_view sql) {
   std::set<WriteOrCall> actions;
   const auto add = [&](const std::string& verb, ObjectName object) {

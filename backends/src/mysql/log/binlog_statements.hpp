@@ -18,10 +18,12 @@ namespace waybill::mysql {
 struct FollowedTable {
   std::string database{};
   std::string table{};
-  bool ignores_case{false};                      ///< The server's lower_case_table_names is set.
-  bool is_pattern{false};                        ///< The two names are globs.
-  std::string former{};                          ///< The table has had this name too.
-  std::map<std::string, std::string> renamed{};  ///< This member and the next are copies of those in LogPosition.
+  bool ignores_case{false};  ///< The server's lower_case_table_names is set.
+  bool is_pattern{false};    ///< The two names are globs.
+  std::string former{};      ///< The table has had this name too.
+  /// Maps the current name of each table that has left a followed name to that name. Both are DATABASE.TABLE.
+  std::map<std::string, std::string> renamed{};
+  /// The former names of the tables that have got rows since they were renamed out of the pattern.
   std::set<std::string> stray_shards{};
   std::vector<std::string> others{};  ///< These DATABASE.TABLE patterns are left out of a pattern.
   bool wants_deletes{false};          ///< Deleted rows are passed to the handler too.

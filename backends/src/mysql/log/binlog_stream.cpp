@@ -1,5 +1,8 @@
 // Implements BinlogStream, which receives the events of a MySQL or MariaDB binary log as a replica does. A thread
 // fetches them into a buffer, from which the reader takes them.
+//
+// DumpRequest asks for the log and fetches its packets. It has two versions: the first for MariaDB's Connector/C, and
+// the second for Oracle's client library. Either library may be connected to either server.
 
 #include "mysql/log/binlog_stream.hpp"
 
@@ -29,7 +32,8 @@ unsigned random_server_id() { return std::random_device{}() | 0x80000000U; }
 
 #ifdef MARIADB_PACKAGE_VERSION
 
-/// Connector/C knows nothing of MySQL's GTIDs, and mariadb_rpl_fetch() fails on MySQL's compressed transactions.
+/// Connector/C knows nothing of MySQL's GTIDs, so that command is built here. Packets are read directly, because
+/// mariadb_rpl_fetch() fails on MySQL's compressed transactions.
 class BinlogStream::DumpRequest {
  public:
   DumpRequest(MYSQL* mysql, const std::string& file, std::uint32_t offset, const std::string& gtids) : mysql_(mysql) {
@@ -53,7 +57,8 @@ class BinlogStream::DumpRequest {
     if (mariadb_rpl_open(request.get()) != 0) throw_last_error(mysql_, "ask for the binary log");
   }
 
-  // The command has flags, the reader's id, an empty file name, an offset and the set.
+  // Sends COM_BINLOG_DUMP_GTID: two bytes of flags, the reader's server id, the length 0 of a file name, the offset 4
+  // in eight bytes, and the encoded set behind its length.
   void request_dump_by_gtids(const std::string& gtids) {
     constexpr int kDumpByGtids = 30;
     std::string command(2, '\0');
@@ -96,8 +101,12 @@ class BinlogStream::DumpRequest {
 
 #endif
 
-// With the checksum setting NONE, only the events after a file's format description have a checksum. net_write_timeout
-// is raised because a slow destination can keep the source from reading for longer than the server waits by default.
+// A replica announces its wishes in user variables. With the checksum setting NONE, only the events after a file's
+// format description have a checksum. The heartbeat period is in nanoseconds, and capability 4 makes MariaDB send its
+// GTID events. net_write_timeout is raised because a slow destination can keep the source from reading for longer than
+// the server waits by default.
+//
+// MariaDB takes the GTIDs to start from in the variable @slave_connect_state, and MySQL in the dump command.
 BinlogStream::BinlogStream(const MysqlOptions& options, const BinlogPosition& start) : connection_(options) {
   const std::string period =
       std::to_string(std::min<Duration>(options.timeout / 4, std::chrono::seconds{1}).count() * 1000);
@@ -123,6 +132,8 @@ BinlogStream::~BinlogStream() {
   (void)::close(socket_);
 }
 
+// A packet with an event begins with a zero byte. Each event is appended to fetched_buffer_ behind its length. next()
+// swaps that buffer with its own when it has used that up, so it takes the mutex once for many events.
 void BinlogStream::run_fetch_loop() noexcept {
   (void)mysql_thread_init();
   try {

@@ -41,13 +41,15 @@ std::string day_text(std::uint64_t year, std::uint64_t month, std::uint64_t day)
   return zero_padded_number(year, 4) + '-' + zero_padded_number(month, 2) + '-' + zero_padded_number(day, 2);
 }
 
-/// A packed time has its year and month, day, hour, minute and second in 17, 5, 5, 6 and 6 bits.
+/// Formats a time of day or a TIME. `packed` has the seconds in its lowest 6 bits, the minutes in the next 6, and the
+/// hours above them. `scale` is the number of digits behind the point.
 std::string time_text(bool is_negative, std::uint64_t packed, std::uint64_t microseconds, unsigned scale) {
   return (is_negative ? "-" : "") + zero_padded_number(packed >> 12U, 2) + ':' +
          zero_padded_number(packed >> 6U & 63U, 2) + ':' + zero_padded_number(packed & 63U, 2) +
          (scale == 0 ? "" : '.' + zero_padded_number(microseconds, 6).substr(0, scale));
 }
 
+/// Above the 17 bits of the time of day, `packed` has the day in 5 bits, and then year * 13 + month.
 std::string datetime_text(std::uint64_t packed, std::uint64_t microseconds, unsigned scale) {
   const std::uint64_t months = packed >> 22U;
   return day_text(months / 13, months % 13, packed >> 17U & 31U) + ' ' +
@@ -59,6 +61,9 @@ std::uint64_t microseconds_of(std::uint64_t fraction, unsigned scale) {
   return fraction * (scale <= 2 ? 10'000 : scale <= 4 ? 100 : 1);
 }
 
+/// Formats a TIME, DATETIME or TIMESTAMP. Each is big-endian, and ends with a byte for every two digits of its
+/// fraction. A TIME is signed, and stored with half of its range added. A DATETIME is a packed value below a sign bit.
+/// A TIMESTAMP counts seconds since 1970, except that 0 stands for the zero date.
 std::string temporal_text(std::string_view raw, const ColumnLayout& image) {
   ByteReader value(raw);
   const unsigned scale = image.scale;
@@ -123,6 +128,8 @@ std::string double_text(double number) {
   return in_mysql_float_notation(format_double(number, std::chars_format::scientific));
 }
 
+/// A DECIMAL is a series of big-endian groups of digits. Only the first group of the integer part and the last of the
+/// fraction may have fewer than nine. The highest bit is flipped, and a negative number has all its bits inverted.
 std::string decimal_text(std::string_view raw, unsigned precision, unsigned scale) {
   if (raw.empty() || scale > precision) throw_corrupt_log_message("a DECIMAL has no digits");
   std::string bytes(raw);
@@ -211,7 +218,8 @@ class JsonPrinter {
                                        : text_.append(1, '"').append(string).append(1, '"');
   }
 
-  /// An opaque value is one of a column's types.
+  /// An opaque value has an SQL type that JSON lacks, such as DECIMAL or DATETIME. It consists of the type's number and
+  /// the data. A time is a packed value above 24 bits of microseconds. Other types are shown in base64, as MySQL does.
   void print_opaque(ByteReader& value) {
     const std::uint8_t number = value.byte();
     const auto type = static_cast<BinlogColumnType>(number);
@@ -277,6 +285,9 @@ void append_json(std::string& text, std::string_view document, JsonSpacing blank
       .print(static_cast<JsonTag>(document[0]), ByteReader(document.substr(1)), 0);
 }
 
+// Consumes the column's part of a table map's metadata. What that holds depends on the type: nothing for an integer or
+// a date, the digits of a time's fraction, a DECIMAL's precision and scale, a BIT's odd bits and whole bytes, a
+// VARCHAR's greatest length, or the size of a BLOB's length prefix.
 ColumnLayout read_column_layout(std::uint8_t type, ByteReader& metadata) {
   using enum BinlogColumnType;
   ColumnLayout image{static_cast<BinlogColumnType>(type)};
@@ -301,7 +312,8 @@ ColumnLayout read_column_layout(std::uint8_t type, ByteReader& metadata) {
   } else if (is == blob || is == compressed_blob || is == json || is == geometry || is == vector) {
     image = {is, metadata.byte(), true};
   } else if (is == fixed_text) {
-    // The first byte is the real type. A CHAR of over 255 bytes has two bits of its length there.
+    // CHAR, ENUM and SET are all logged as this type, and the first byte is the real one. A CHAR of over 255 bytes has
+    // the two high bits of its length there too, inverted, in the bits 0x30.
     const unsigned real = metadata.byte();
     const std::uint8_t length = metadata.byte();
     const bool is_text = (real | 0x30U) == static_cast<unsigned>(fixed_text);

@@ -6,6 +6,8 @@
 // up at once. But an event can become due before the stream has come that far, as after a stop or while the store is
 // full. So when a row is first found missing, a second connection reads ahead through the rest of the log, and looks
 // only at deletions.
+//
+// Both enter what they find into deletion_times_, which has the time of each row's last such DELETE, by hash_of_row().
 
 #include "mysql/log/binlog_columns.hpp"
 #include "mysql/log/mysql_reader.hpp"
@@ -28,6 +30,9 @@ void MysqlReader::on_deleted_rows(EventType type, std::string_view body, Timesta
 // Records the deletions that cancel an event. The log has each row as it was when it was deleted. A row that is deleted
 // after its due time is only being cleaned up, unless its status had already cancelled it. A session whose
 // binlog_row_image is not FULL logs only the key, so all its deletions count.
+//
+// `is_ahead` is set for the connection that reads ahead, which adds nothing to the batch. Once deletion_times_ is full,
+// it records only the rows that are being looked for.
 void MysqlReader::record_cancelling_deletes(logs::LogTable& table, RowDecoder& decoder, RowImages rows, Timestamp time,
                                             bool is_ahead) {
   bool is_whole = true;
@@ -54,7 +59,9 @@ void MysqlReader::trim_deletion_times() {
   deletes_scanned_up_to_.reset();
 }
 
-// A key may have been used before, so only a deletion since the row was written counts.
+// Returns for each missing row whether the log has its DELETE. A key may have been used before, so only a deletion
+// since the row was written counts. The log is read ahead only if `has_new` says that some row is asked about for the
+// first time.
 std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResult> missing, bool has_new) {
   const auto is_deleted = [&](const logs::RowLookupResult& row) {
     const auto found = deletion_times_.find(hash_of_row(row.table, row.key));
@@ -81,7 +88,8 @@ std::vector<bool> MysqlReader::were_deleted(std::span<const logs::RowLookupResul
   return answers;
 }
 
-// The main stream's tables must stay bound to the columns at its own place in the log, so this works on copies.
+// Scans the log from `from` to its end for deletions. The main stream's tables must stay bound to the columns at its
+// own place in the log, so this works on copies.
 void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
   struct ReadAheadTable {
     logs::LogTable table;
@@ -103,13 +111,14 @@ void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
       const auto known = position_.shapes.find(name);
       logs::TableShape shape = known == position_.shapes.end() ? logs::TableShape{} : known->second;
       if (has_moved) shape.may_be_altered = shape.may_be_moved = true;
-      // With the wrong columns, a key just matches no event. So the current ones are tried without scanning the log for
-      // ALTERs.
+      // With the wrong columns, a key just matches no event. So the current columns are tried, and the log is not
+      // scanned for later ALTERs.
       std::vector<logs::Column> columns = columns_for_table_map(map, shape, table.facts(), {}, [] { return false; });
       RowDecoder decoder = decoder_for(table, body, std::move(map), std::move(columns));
       by_id.emplace(logged.id, ReadAheadTable{std::move(table), std::move(decoder)});
     });
   };
+  // This is the handler for deleted rows, DeleteHandlers::on_deleted_rows.
   const auto on_inserted_rows = [&](EventType type, std::string_view body, Timestamp time) {
     const auto found = by_id.find(ByteReader(body).little_endian(6));
     if (found == by_id.end()) return;

@@ -1,5 +1,13 @@
 // Implements MysqlReader, which streams the binary log of MySQL or MariaDB and decodes the rows that were inserted into
 // the followed tables. mysql_start.cpp finds the place at which it starts.
+//
+// BinlogParser calls the on_…() methods for each committed change. A table map event precedes a statement's rows, and
+// gives their table an id and storage types. A RowDecoder is built from it, and kept until the map changes. The
+// position has each table's "shape": its columns at this place in the log, which the log does not name by default.
+//
+// The tables of a pattern are named DATABASE.TABLE, and a single table has the empty name. A table that has newly
+// appeared in a pattern is "unverified" until its first rows are checked, and "suspended" if its rows are not to be
+// sent, as when it looks like a backup (see log/log_members.cpp).
 
 #include "mysql/log/mysql_reader.hpp"
 
@@ -13,6 +21,7 @@ namespace {
 constexpr std::string_view kConvertToUtf8Sql = "SELECT CONVERT(CONVERT(UNHEX(?) USING {charset}) USING utf8mb4)";
 constexpr std::string_view kLowerCaseSql = "SELECT LOWER(CONVERT(? USING utf8mb4))";
 
+/// Column::collation is a whole clause, such as ` COLLATE latin1_swedish_ci`, for which this returns `latin1`.
 std::string charset_of(const logs::Column& column) {
   const std::string name = column.collation.substr(column.collation.rfind(' ') + 1);
   return name.substr(0, name.find('_'));
@@ -73,6 +82,7 @@ std::string_view Utf8Converter::utf8(std::string_view text) {
   return text_ = first_text(convert.add(digits)).value_or(std::string(text));
 }
 
+// Tells the parser which tables to follow, with their names spelled as in the log.
 FollowedTable MysqlReader::followed() {
   const bool ignores_case = server_.variable("lower_case_table_names") != "0";
   // With this setting the log has all names in lower case, also their letters beyond ASCII.
@@ -109,6 +119,9 @@ BinlogStartPosition MysqlReader::reached() const {
   return parser_ ? BinlogStartPosition{parser_->place(), start_.by_file} : start_;
 }
 
+// Two errors of the stream are handled here. If the server refuses to send transactions without GTIDs, the stream
+// continues behind them. If the log at the position has been purged, the reader goes on at the oldest file, and the
+// missed rows are read from the table.
 bool MysqlReader::advance(Duration wait) try { return parser_->advance(wait); } catch (const ServerError& error) {
   const DumpEndReason end = dump_end_reason_of(error);
   if (end != DumpEndReason::purged && end != DumpEndReason::anonymous) throw;
@@ -137,7 +150,7 @@ void MysqlReader::on_table_map(const TableMapName& logged, std::string_view body
   const std::string name = name_of(logged);
   RowDecoder& decoder = decoders_[name];
   decoder.name = name;
-  // A table gets a new id whenever the server opens it again.
+  // A table gets a new id whenever the server opens it again, so its old ids are dropped from time to time.
   if (decoders_by_table_id_.size() > 2 * decoders_.size() + 100)
     std::erase_if(decoders_by_table_id_, [&](const auto& one) { return one.second == &decoder; });
   decoders_by_table_id_[logged.id] = &decoder;
@@ -156,6 +169,8 @@ void MysqlReader::on_table_map(const TableMapName& logged, std::string_view body
   }
 }
 
+// Works out the columns of the rows that follow this table map, saves them as the table's shape, and rebuilds
+// `decoder`.
 void MysqlReader::describe(const TableMapName& logged, std::string_view body, RowDecoder& decoder) {
   const std::string name = decoder.name;
   logs::LogTable& table = tables_.reload_table(name);
@@ -219,6 +234,8 @@ void MysqlReader::require_table() {
   (void)tables_.reload_table("");
 }
 
+// Handles a statement that names a followed table. An INSERT that is logged as text has no row images, so its rows are
+// reported as lost. DDL marks the table's shape as doubtful, so that the next table map is examined again.
 void MysqlReader::on_table_statement(const EffectOnTables& effect, const std::string& transaction, Timestamp time) {
   const auto is_suspended = [&](const std::string& name) { return position_.suspended.contains(name); };
   if (effect.kind == StatementEffect::inserts && !effect.tables.empty() &&
@@ -249,7 +266,7 @@ void MysqlReader::on_table_name_change(const FollowedTable::Change& change) {
   if (!before.empty()) return follow_rename(before, after);
   if (position_.members.contains(after) || !tables_.has(after)) return;
   // An unrelated table was renamed into the pattern. The reader has skipped its earlier rows in the log, so it gets a
-  // floor that keeps a later gap from sending them.
+  // "floor": a mark above its present rows, which keeps a later gap in the log from sending them.
   backends::tolerating({ErrorCode::schema}, [&] { record_floor(after); });
   if (position_.skip_floors[after] != 0)
     warn("table " + after + " has been renamed into tables=" + tables_.pattern() +
@@ -258,7 +275,8 @@ void MysqlReader::on_table_name_change(const FollowedTable::Change& change) {
          after + " in the source's URL leaves it out");
 }
 
-// Tools such as checksums and heartbeats log statements all the time, so this is no loss by itself.
+// Handles a write to another table that is logged as text, and so hides what its triggers did. Tools for checksums and
+// heartbeats log such statements all the time, so a loss is reported only if this one can reach a followed table.
 void MysqlReader::on_opaque_write(const std::set<WriteOrCall>& actions, const std::string& transaction) {
   if (stored_programs_.may_cause_insert_into(actions, parser_->table()))
     return report_loss(
@@ -270,8 +288,10 @@ void MysqlReader::on_opaque_write(const std::set<WriteOrCall>& actions, const st
        "or a view, they are missed unless its binlog_format is ROW");
 }
 
-// If the log expired with only the record's own write unread, the next start would report a gap. So the reader reads
-// past that write. That helps only if a store keeps the position, since the record can't point past its own write.
+// Makes a stopping reader read on to the current end of the log, and returns false if that is of no use. Writing the
+// position record (the row in waybill_log_position) adds to the log. If the log expired with only that write unread,
+// the next start would report a gap. Reading past it helps only if a store keeps the position, since the record can't
+// point past its own write.
 bool MysqlReader::target_end_of_log() {
   if (position_keeper_ == PositionKeeper::log || !can_write_position_record_) return false;
   parser_->set_target_end(server_.log_end());

@@ -33,7 +33,8 @@ class Utf8Converter {
 /// from the table when the log at its position is gone.
 class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
  public:
-  /// The login has one host, so that all connections go to one server.
+  /// The login must have one host, so that all connections go to one server. `locked` is a connection that already
+  /// holds the reader's lock, which reopen() passes on.
   MysqlReader(MysqlOptions login, const logs::LogOptions& options, PositionKeeper keeper,
               const std::shared_ptr<remote::Connection>& locked = nullptr);
 
@@ -118,8 +119,8 @@ class MysqlReader final : public logs::LogReader, BinlogParser::Handler {
   std::vector<logs::Value> values_;
   /// When delayed rows were deleted, by the hashes of their tables and keys.
   std::unordered_map<std::uint64_t, Timestamp> deletion_times_;
-  std::optional<BinlogPosition>
-      deletes_scanned_up_to_;  ///< deletion_times_ has the deletions from the parser's place up to here.
+  /// How far the log has been read ahead. deletion_times_ has the deletions from the parser's place up to here.
+  std::optional<BinlogPosition> deletes_scanned_up_to_;
   std::unordered_set<std::uint64_t> missing_row_hashes_;  ///< The rows for which the log is being read ahead.
   Duration record_renewed_at_{steady_time()};
 };

@@ -4,6 +4,9 @@
 // The "record" is the reader's row in the table waybill_log_position, which holds a copy of its position. A "gap" is
 // a part of the log that can no longer be read, whose rows are then read from the table. See
 // docs/concepts/log-position.md.
+//
+// With PositionKeeper::caller a durable store keeps the position too, and with PositionKeeper::log only the record
+// does. A table's "shape" is its list of columns at the position. The "members" are the followed tables of a pattern.
 
 #include "mysql/log/mysql_reader.hpp"
 
@@ -27,7 +30,8 @@ MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, Po
       was_read_only_at_start_(server_.is_read_only()) {
   logs::require_no_error(server_.requirements());
   if (server_.try_take_slot_lock()) return;
-  // A relay of an earlier release takes only the first lock, so only its record shows that it follows this database.
+  // A relay takes two locks: one named after the slot, and one after the slot and the database. A holder of the first
+  // alone is either a source of another database, or a relay of an earlier release, which its record then shows.
   const std::optional<std::int64_t> foreign_holder = server_.foreign_holder();
   if (!foreign_holder || !position_record_.read().value_or(logs::LogPosition{}).reader.empty()) throw_log_in_use();
   throw StorageError(ErrorCode::schema, "the lock of slot=" + options_.slot + " is held by connection " +
@@ -35,6 +39,8 @@ MysqlReader::MysqlReader(MysqlOptions login, const logs::LogOptions& options, Po
                                             ", which is no relay of this database; give this source another slot=");
 }
 
+// Sets start_ to the place given by --seek, or else to the saved position, or else to the end of the log. It also
+// registers the reader in the record, and begins to read the tables if the position asks for that.
 void MysqlReader::locate_start_position() {
   require_no_reader_on_other_node();
   bool begins_at_end = false;
@@ -80,7 +86,9 @@ void MysqlReader::require_no_reader_on_other_node() {
     throw_log_in_use();
 }
 
-/// Clears `position_.at` if the reader is to begin at the end of the log.
+/// Checks the saved position against this server's log, and sets start_. Clears `position_.at` instead if the reader is
+/// to begin at the end of the log. A read-only server that lacks some of what was read is taken for a replica that will
+/// catch up, while a writable one has lost those commits.
 void MysqlReader::follow_position() {
   const BinlogHistory::PositionMatch fit = history_.fit(position_);
   if (!fit.mismatch_reason.empty()) return recover_from_foreign_position(fit);
@@ -120,6 +128,7 @@ void MysqlReader::recover_from_foreign_position(const BinlogHistory::PositionMat
   invalidate_column_order();
 }
 
+// Call it when a part of the log is skipped, since that part may have had any ALTER TABLE.
 void MysqlReader::invalidate_column_order() {
   for (auto& [name, shape] : position_.shapes) shape.may_be_altered = shape.may_be_moved = true;
 }

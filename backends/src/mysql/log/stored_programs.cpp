@@ -39,6 +39,9 @@ bool StoredPrograms::may_cause_insert_into(std::set<WriteOrCall> actions, const 
   return false;
 }
 
+// Returns the writes and calls that one action causes directly: those in the body of the called routine, or those of
+// the table's triggers, or the write to a view's base table. Each query gives a body and the sql_mode that it is
+// written in.
 const std::set<WriteOrCall>& StoredPrograms::triggered_actions_of(const WriteOrCall& action) {
   const auto [known, is_new] = triggered_actions_cache_.try_emplace(action);
   std::set<WriteOrCall>& all = known->second;

@@ -60,6 +60,8 @@ class TransactionEventBuffer {
     return ::fseeko(file_.get(), static_cast<off_t>(offset), SEEK_SET) == 0;
   }
 
+  /// The file has the first spilled_bytes_ of the contents, and memory_buffer_ the rest. Only whole events are spilled,
+  /// so no read spans both. The file is read in sequence, so only the first read has to seek.
   std::string_view read_next_bytes(std::size_t count) {
     const std::uint64_t from = std::exchange(read_offset_, read_offset_ + count);
     if (from >= spilled_bytes_)

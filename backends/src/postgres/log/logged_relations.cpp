@@ -1,6 +1,14 @@
 // Implements LoggedRelations, which decides to which followed table a row in PostgreSQL's log belongs. The log may name
 // a row by its partition or inheritance child, which may have been detached or dropped since. So the children of the
 // followed tables are saved in the reader's position.
+//
+// The catalogue shows only the present, while the log is read later. The queries here bridge that by the xmin of
+// catalogue rows, which is the transaction that last wrote them. If it is older than every unread transaction, the row
+// was the same when the unread rows were written. The position's "horizon" is a transaction id below which all
+// transactions have been read. A relation's pg_attribute row with attnum -1, that of a system column, serves as the
+// record of the transaction that created it.
+//
+// The comment `report` in a query lets it run with the planner's default settings (see postgres_pipeline.hpp).
 
 #include "postgres/log/logged_relations.hpp"
 
@@ -20,16 +28,18 @@ constexpr std::array<std::pair<std::uint64_t, std::string_view>, 7> kBuiltInType
                                                                                    {1184, "timestamptz"}}};
 
 // The next three queries begin with `unread`: the age of the oldest transaction that may not have been read yet,
-// according to the horizon and the slot. A catalogue row from an older transaction holds for all unread rows.
+// according to their first two parameters, the horizon and the slot. So `age(x) BETWEEN 0 AND oldest` means that the
+// transaction x may be unread.
 //
-// Returns a row for each followed table and each of its descendants, with these columns:
-// - the table's number in the list of names, or 1 for the table that is given by its OID;
-// - the relation's OID;
-// - whether the relation is the followed table itself;
-// - whether the table's children are logged under their own names;
-// - a transaction id above all that this query sees;
-// - the transaction that attached a child which was a table of its own before, if that transaction may be unread;
-// - the server's time.
+// Takes the publication, the quoted names of the followed tables (one a line), and the single table's OID or 0. Returns
+// a row for each followed table and each of its descendants, with these columns:
+// - 0: the table's number in the list of names, or 1 for the table that is given by its OID;
+// - 1: the relation's OID;
+// - 2: whether the relation is the followed table itself;
+// - 3: whether the table's children are logged under their own names;
+// - 4: a transaction id above all that this query sees;
+// - 5: the transaction that attached a child which was a table of its own before, if that transaction may be unread;
+// - 6: the server's time.
 constexpr std::string_view kTablesWithDescendantsSql = R"(
 WITH RECURSIVE /* report */ unread(oldest) AS (
     SELECT LEAST(age((NULLIF(?::bigint, 0) & 4294967295)::text::xid),
@@ -77,7 +87,8 @@ constexpr std::string_view kMayHaveHadChildSql = R"(
 SELECT /* report */ count(*) FROM pg_class
 WHERE oid = ANY (string_to_array(?, ' ')::oid[]) AND relkind = 'r' AND age(xmin) BETWEEN 0 AND age(?::text::xid)
     AND xmin <> (SELECT xmin FROM pg_attribute WHERE attrelid = oid AND attnum = -1))";
-// Returns a row if the relation is a child, which tells whether it has become one after a transaction.
+// Takes a transaction id and a relation's OID. Returns no row if the relation has no parent, and otherwise whether it
+// was attached after that transaction.
 constexpr std::string_view kAttachedSinceXidSql = R"(
 SELECT /* report */ age(xmin) BETWEEN 0 AND age(?::text::xid) - 1 FROM pg_inherits WHERE inhrelid = ?::bigint::oid)";
 // Tells whether a schema belongs to an extension. pg_repack makes its copies of tables in such a schema.
@@ -166,6 +177,8 @@ const LoggedRelations::FollowedRelation* LoggedRelations::followed_relation_of(s
   return &*one.followed;
 }
 
+// An unknown relation may be a child that was created since the last refresh, possibly by the transaction that is being
+// read. So the catalogue is read again once that transaction is visible.
 std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) {
   const std::uint64_t oid = relation.oid;
   const bool is_shard = !tables_.pattern().empty() && followed_table_oids_.contains(oid);
@@ -176,7 +189,14 @@ std::optional<std::string> LoggedRelations::parent_of(const Relation& relation) 
   return is_child(oid) ? std::optional(children_.at(oid).table) : std::nullopt;
 }
 
-// A partition's own name may match the pattern too, so its parent is looked for first.
+// Returns the followed table to which the relation's rows belong, or nullopt if they are to be skipped. The relation
+// may be a followed table itself, or a known child of one. A partition's own name may match the pattern too, so its
+// parent is looked for first.
+//
+// Any other relation may have been a child that was detached or dropped before it was recorded. It is skipped if its
+// columns, its present parent or the catalogue rule that out. If nothing does, the result has `has_unknown_parent`, and
+// the operator must decide. `is_answered` says that the operator has done so with `own_tables`, and `is_root` that the
+// single followed table is itself a partition of this relation.
 std::optional<LoggedRelations::FollowedRelation> LoggedRelations::classify(const Relation& relation) {
   const bool is_single = tables_.pattern().empty();
   if (is_single && is_followed_table(relation.oid)) return make_followed_relation(relation, "");
@@ -220,9 +240,9 @@ bool LoggedRelations::lacks_mapped_column(const Relation& relation) {
   return std::ranges::find_first_of(absent, unchanged_columns(oid)) != absent.end();
 }
 
-// The relation is no child of a followed table, so any parent that it has is an unrelated table. It could have been
-// attached to a followed table, filled, and moved to that parent, all while no source ran. But tools fill a table
-// before attaching it all the time, so that case gives only a warning.
+// Returns whether the relation has a parent now. It is no child of a followed table, so that is an unrelated table. It
+// could have been attached to a followed table, filled, and moved to that parent, all while no source ran. But tools
+// fill a table before attaching it all the time, so that case gives only a warning.
 bool LoggedRelations::has_other_parent(const Relation& relation) {
   const std::string xid = std::to_string(reader_context_.transaction.xid);
   const auto is_late = first_integer(statements_.get(kAttachedSinceXidSql).add(xid, as_bigint(relation.oid)));
@@ -245,7 +265,9 @@ bool LoggedRelations::may_have_been_child(const Relation& relation) {
   return may_log_rows_under_other_names_ || first_integer(statements_.get(kMayHaveHadChildSql).add(oids, xid)) != 0;
 }
 
-// Partitions do not overlap, so a row within the bounds of another partition can't have been in this one.
+// Returns whether the row lies within the bounds of a partition that was attached before the row's transaction.
+// Partitions do not overlap, so the row's own relation can't then have been one. The server evaluates the bounds on a
+// one-row subquery with the row's values.
 bool LoggedRelations::fits_older_partition(const FollowedRelation& followed, std::span<const logs::Value> values) {
   const std::string oids = followed_table_oid_list();
   const std::string xid = std::to_string(reader_context_.transaction.xid);
@@ -272,6 +294,10 @@ bool LoggedRelations::fits_older_partition(const FollowedRelation& followed, std
 // without a replica identity. So a DELETE is proven by exclusion. Every other way for a row to disappear leaves a
 // trace: its relation is no longer part of the table, or has a new file. For a row that was never seen in the table the
 // relation is unknown, so none of the table's relations may show such a trace.
+//
+// `row.recorded.file` is OID.FILENODE of the relation in which the row was seen, or empty.
+// LogPosition::rewritten_relation_files maps it to a later file if the relation is known to have been rewritten, and
+// not truncated.
 std::vector<bool> LoggedRelations::were_deleted(std::span<const logs::RowLookupResult> missing) {
   struct RelationFile {
     std::uint64_t oid;
@@ -319,6 +345,8 @@ std::string LoggedRelations::followed_table_oid_list() const {
   return oids;
 }
 
+// The log gives each column's type as an OID. A built-in type that needs special handling is named by kBuiltInTypes,
+// and a user-defined type by the table's current definition. Any other is read as text.
 LoggedRelations::FollowedRelation LoggedRelations::make_followed_relation(const Relation& relation,
                                                                           const std::string& name) {
   FollowedRelation followed{.name = name, .relation = relation.name};
@@ -345,6 +373,9 @@ std::vector<std::string> LoggedRelations::unchanged_columns(std::uint64_t oid) {
                                 .add(as_bigint(position_.transaction_id_horizon), options_.slot, as_bigint(oid)));
 }
 
+// Rebuilds children_ from the catalogue; kTablesWithDescendantsSql lists the columns. A child that has left stays in
+// the map, since the unread log may have rows of it. It gets `unseen`, a transaction id above the one that removed it,
+// and is forgotten when the horizon has reached that id.
 void LoggedRelations::refresh_children() {
   if (!std::exchange(has_loaded_saved_children_, true)) load_saved_children();
   const std::vector<std::string> names = tables_.matching_table_names();
@@ -405,8 +436,8 @@ std::string LoggedRelations::saved_children_heading() const {
   return position_.server.substr(0, position_.server.find(' ')) + logs::encode_word(position_.table);
 }
 
-// LogPosition::children consists of saved_children_heading(), and then each table's name followed by the OIDs of its
-// children.
+// LogPosition::children is a list of words: saved_children_heading(), and then each table's name followed by the OIDs
+// of its children.
 void LoggedRelations::load_saved_children() {
   std::string_view words = position_.children;
   if (detail::cut_word(words) != saved_children_heading()) return;

@@ -40,7 +40,7 @@ class LoggedRelations {
   };
 
   /// The object keeps these members of the position up to date: `table_oid`, `children`, `attached`,
-  /// `last_bulk_removal` and `rewritten`.
+  /// `last_bulk_removal` and `rewritten_relation_files`.
   LoggedRelations(Statements& statements, const logs::LogOptions& options, logs::LogTables& tables,
                   logs::LogPosition& position, ReaderContext reader);
 
@@ -68,7 +68,7 @@ class LoggedRelations {
   [[nodiscard]] std::vector<bool> were_deleted(std::span<const logs::RowLookupResult> missing);
   /// Records the children that the followed tables have now.
   void refresh_children();
-  /// Forgets the former children whose rows all lie before the position's horizon.
+  /// Forgets the former children whose rows have all been read, according to LogPosition::transaction_id_horizon.
   void forget_children_before_horizon();
 
  private:
@@ -100,12 +100,12 @@ class LoggedRelations {
   logs::LogPosition& position_;
   const ReaderContext reader_context_;
   std::map<std::uint64_t, DescribedRelation> described_relations_;
-  std::map<std::string, std::vector<Relation::Column>>
-      bound_columns_by_table_;                   ///< The columns that each table is bound to.
+  /// The columns that were last passed to LogTable::bind() for each followed table.
+  std::map<std::string, std::vector<Relation::Column>> bound_columns_by_table_;
   std::set<std::uint64_t> followed_table_oids_;  ///< The OIDs of the followed tables at the last refresh_children().
   std::map<std::uint64_t, ChildRelation> children_;
-  bool may_log_rows_under_other_names_{
-      false};  ///< The unread log may have rows of a followed table under another name.
+  /// The unread log may have rows of a followed table under the name of one of its children.
+  bool may_log_rows_under_other_names_{false};
   bool has_loaded_saved_children_{false};
 };
 

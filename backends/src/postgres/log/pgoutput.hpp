@@ -33,7 +33,8 @@ struct BeginMessage {
           static_cast<std::uint32_t>(message.big_endian(4))};
 }
 
-/// Reads a Relation message behind its first byte.
+/// Reads a Relation message behind its first byte. Each column has a byte of flags, its name, its type's OID and a type
+/// modifier, of which the first and the last are skipped.
 [[nodiscard]] inline Relation read_relation(logs::ByteReader& message) {
   Relation relation{.oid = message.big_endian(4)};
   relation.name = std::string(message.until_nul()) + ".";

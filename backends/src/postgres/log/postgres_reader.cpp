@@ -1,6 +1,14 @@
 // Implements PostgresReader, which streams PostgreSQL's log by logical replication and decodes the rows that were
 // inserted into the followed tables. An LSN is a place in that log. The "horizon" is a transaction id below which all
 // transactions have been read.
+//
+// If a part of the log is lost (a "gap"), the missed rows are read from the table, where they are those whose xmin is
+// not below the horizon. To advance the horizon, check_server() regularly takes a "candidate": the oldest running
+// transaction id, and the end of the log at that moment. It becomes the horizon when the stream has reached that end.
+//
+// A "publication gap" is a time in which the table was not in the publication. The "record" is the copy of the position
+// in the table waybill_log_position. postgres_shards.cpp explains how a new table "joins" a pattern, and how its logged
+// rows are "deferred" and later "resumed".
 
 #include "postgres/log/postgres_reader.hpp"
 
@@ -16,18 +24,20 @@ using logs::ByteReader;
 /// Updates, deletes, origins, types and the messages of applications bring no new row.
 constexpr std::string_view kIgnoredMessageTypes = "UDOYM";
 constexpr std::size_t kMaxHorizonCandidates = 100;
-/// Writing the position record adds to the log itself. Without this least step, that would call for the next record,
-/// and an idle database would be written to for ever.
+/// While no events come, the slot is advanced only in steps of this size. Each step writes the position record, which
+/// itself adds to the log. Without a minimum, that would call for the next step, and an idle database would be written
+/// to for ever.
 constexpr Lsn kMinIdleSlotAdvanceBytes = Lsn{64} << 10U;
 
-// A visible transaction may not have been flushed yet. So a sample's end is the log's insert position, not its flush
-// position.
+// Returns the oldest running transaction id, the end of the log, and whether the server is a standby that receives no
+// log. A visible transaction may not have been flushed yet, so the end is the insert position, not the flush position.
 constexpr std::string_view kHorizonCandidateSql = R"(
 SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint,
     CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
     pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver))";
 constexpr std::string_view kEndOfWalSql =
     "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text";
+// Returns the end of the log, the slot's restart_lsn (empty without a slot), and the server's time in microseconds.
 constexpr std::string_view kSlotLagSql = R"(
 SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END::text,
     COALESCE((SELECT restart_lsn::text FROM pg_replication_slots WHERE slot_name = ?), ''),
@@ -90,6 +100,9 @@ bool PostgresReader::advance(Duration wait) try {
   return true;
 }
 
+// Handles a message of the streaming protocol, which begins with its kind and an LSN. 'w' (XLogData) goes on with
+// another LSN, a time and a pgoutput message. 'k' (keepalive) goes on with a time, and whether the server wants a
+// reply.
 void PostgresReader::handle_stream_message(std::string_view bytes) {
   ByteReader message(bytes);
   const std::uint8_t kind = message.byte();
@@ -114,6 +127,9 @@ void PostgresReader::advance_read_position(Lsn place) {
   read_up_to_lsn_ = std::max(read_up_to_lsn_, place);
 }
 
+// The kinds are Begin, Commit, Relation (a table's description), Insert and Truncate. Of a Commit, the flags and the
+// commit's LSN are skipped to get the LSN of its end. Of a Truncate, the count and the options are skipped to get the
+// relations' OIDs.
 void PostgresReader::handle_pgoutput_message(ByteReader& message) {
   const std::uint8_t kind = message.byte();
   if (kind == 'B') {
@@ -151,6 +167,9 @@ void PostgresReader::take_truncation(std::uint64_t oid) {
   if (relations_.is_child(oid)) start_new_key_generation(time);
 }
 
+// A row has an "unknown parent" if its relation may or may not have been a child of a followed table when the row was
+// written. Such rows are deferred until the operator lists the relation in `own_tables` or `other_tables`. The
+// transaction of a delayed event is remembered, because its row can be looked up only once the commit is visible.
 void PostgresReader::handle_insert_message(ByteReader& message) {
   const std::uint64_t oid = message.big_endian(4);
   const LoggedRelations::FollowedRelation* found = relations_.followed_relation_of(oid);
@@ -226,7 +245,8 @@ bool PostgresReader::update_position() {
   return read_up_to_lsn_ >= target_end_lsn_ && !has_publication_gap_ && !has_pending_join_step_;
 }
 
-// A sample may become the horizon only if the table is still published after the sample was taken.
+// A candidate may become the horizon only if the table is still published after the candidate was taken. So the
+// publication is checked second, and all candidates are dropped if it has changed.
 void PostgresReader::check_server() {
   relations_.refresh_children();
   add_horizon_candidate();
@@ -279,6 +299,9 @@ Lsn PostgresReader::recorded_confirmed_lsn() const {
   return words == server_.text() ? lsn : 0;
 }
 
+// Advances the slot to `safe`, a position whose events are stored or delivered, so that the server may discard the log
+// before it. The slot stays before any rows that are deferred or being read again. If a store keeps the position, the
+// new LSN is first written into the record.
 void PostgresReader::release(const logs::LogPosition& safe) {
   const Lsn lsn = earliest_lsn(earliest_lsn(parse_lsn(safe.at), safe.deferred), safe.resumed);
   if (!may_advance_slot(safe, position_, slot_lsn_at_start_)) return;

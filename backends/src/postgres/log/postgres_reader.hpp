@@ -21,6 +21,7 @@ namespace waybill::postgres {
 /// which everything has been read. The rows of a gap are then the table's rows whose xmin is not below the horizon.
 class PostgresReader final : public logs::LogReader {
  public:
+  /// `locked` is a connection that already holds the reader's lock, which reopen() passes on.
   PostgresReader(PostgresOptions login, const logs::LogOptions& options, PositionKeeper keeper,
                  const std::shared_ptr<remote::Connection>& locked = nullptr);
 

@@ -21,6 +21,7 @@
 namespace waybill::postgres {
 namespace {
 
+// Takes quoted names, one a line, and returns their OIDs in the same order, with 0 for a missing table.
 constexpr std::string_view kTableOidsSql = R"(
 SELECT COALESCE(to_regclass(name)::oid::bigint, 0)
 FROM unnest(string_to_array(?, chr(10))) WITH ORDINALITY AS names (name, place) ORDER BY place)";
@@ -109,7 +110,10 @@ void PostgresReader::discover_new_tables() {
     if (!joining.obstacle.empty()) obstacle_ = joining.obstacle;
 }
 
-// A table is verified before it is published, so that the source never changes a backup or a history table.
+// Returns whether a table that is no member may join. A member under a new name may, and so may a table that the
+// operator has asked for. Any other is "suspended", which means that its rows are not sent, if it is a detached
+// partition, if its rows look like copies, or if it had rows before it got its name. This is checked before the table
+// is published, so that the source never changes a backup or a history table.
 bool PostgresReader::may_follow_new_table(const std::string& name, std::uint64_t oid) {
   const auto former = std::ranges::find_if(position_.members, [&](const auto& one) { return one.second == oid; });
   if (former != position_.members.end()) {
@@ -134,7 +138,8 @@ bool PostgresReader::may_follow_new_table(const std::string& name, std::uint64_t
   return !had_rows;
 }
 
-/// Adds the table to the publication. If the log has all of its rows that are wanted, it becomes a member at once.
+/// Step 1: adds the table to the publication. If the log has all of its rows that are wanted, it becomes a member at
+/// once. Otherwise `first_published_xid` gets a new transaction id, and step 2 waits for the writers below that.
 void PostgresReader::publish_joining_table(const std::string& name, JoiningTable& joining) try {
   Statements& statements = connection_->statements();
   logs::LogTables alone(statements, options_, log_server().table);
@@ -202,7 +207,9 @@ bool PostgresReader::waits_for_table(const std::string& name) const {
          suspension_reason_of(name) == logs::SuspensionReason::unknown_parent;
 }
 
-/// Returns false if the open transaction's changes of that table were taken before, or are deferred.
+/// Returns whether the open transaction's changes of that table are to be taken now. While the stream repeats a part of
+/// the log (step 3), only those of the resumed tables are, each from its first deferred commit on. Otherwise the
+/// changes of a table that waits are deferred, and LogPosition::deferred keeps the LSN of the first such commit.
 bool PostgresReader::accept_or_defer_change(const std::string& name) {
   if (!position_.resumed.empty() && last_begin_.commit < read_up_to_lsn_) {
     const auto resumed = position_.resumed.find(name);
@@ -225,6 +232,8 @@ void PostgresReader::continue_joining() {
   if (has_pending_join_step_) open_snapshot({});
 }
 
+// Step 2: makes a member of each joining table whose earlier writers have ended, and enters it into
+// LogPosition::unread, so that its rows are read from the table.
 void PostgresReader::add_ready_member_tables() {
   std::vector<std::string> ready;
   for (auto& [name, joining] : joining_tables_) {
@@ -256,8 +265,8 @@ bool PostgresReader::has_writers_older_than(const std::string& name, std::int64_
   return first_integer(connection_->statements().get(kCountOlderWritersSql).add(table, xid)) != 0;
 }
 
-/// Restarts the stream at the first deferred row of the tables that no longer wait. Returns false if there is no such
-/// table.
+/// Step 3: restarts the stream at the first deferred row of the tables that no longer wait. Returns false if there is
+/// no such table.
 bool PostgresReader::replay_deferred_rows() {
   for (const auto& one : std::exchange(position_.deferred, {}))
     (waits_for_table(one.first) ? position_.deferred : position_.resumed).insert(one);

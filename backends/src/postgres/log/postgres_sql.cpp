@@ -18,6 +18,7 @@ constexpr const char* kRowXidExpression =
 /// is sorted last in its transaction, where it can't overtake another.
 constexpr const char* kRowCommandIdExpression =
     "CASE WHEN t.xmax::text = '0' THEN t.cmin::text::bigint ELSE 4294967296 END";
+// Returns a text that changes when the table or one of its partitions is rewritten into a new file.
 constexpr std::string_view kTableFilenodesSql = R"(
 SELECT concat(pg_relation_filenode(own), ' ', (SELECT sum(pg_relation_filenode(relid)::bigint)
     FROM pg_partition_tree(own))) FROM to_regclass(?) AS own)";
@@ -26,8 +27,9 @@ std::string cast_parameter(const logs::Column& column) {
   return "CAST(CAST(? AS text) AS " + column.definition + ")" + column.collation;
 }
 
-// Sorts by transaction, statement and ctid. A ctid changes when the table is rewritten, so the table's files are part
-// of the order's signature.
+// Returns the order in which the table's rows were written: by transaction, statement and ctid. An interrupted read may
+// continue only while the order's signature is the same. A ctid changes when the table is rewritten, so the numbers of
+// the table's files serve as the signature.
 logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
   const auto of_type = [](const char* type) {
     return logs::Column{.name = {}, .type = type, .collation = {}, .nullable = false, .definition = type};
@@ -39,6 +41,7 @@ logs::LogTable::Order order_of_writing(const logs::LogTable& table) {
           first_text(table.statements().get(kTableFilenodesSql).add(name)).value_or("")};
 }
 
+// Makes the transaction's DELETE fail at a row that has changed since it was read, or that somebody else has locked.
 // SELECT FOR UPDATE would need the right to UPDATE, which the account of a source need not have.
 void guard_deletion(remote::Connection& connection) {
   Pipeline& pipeline = static_cast<Connection&>(connection).pipeline();

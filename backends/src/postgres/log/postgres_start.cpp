@@ -1,10 +1,14 @@
 // The part of PostgresReader that runs before streaming: it takes the reader's lock, decides where to continue, and
-// creates the publication and the slot if they are missing.
+// creates the publication and the slot if they are missing. See docs/concepts/log-position.md.
 //
-// The "record" is the reader's row in the table waybill_log_position, which holds a copy of its position. A "gap" is
-// a part of the log that can no longer be read, whose rows are then read from the table. See
-// docs/concepts/log-position.md. The "horizon" is explained in postgres_reader.hpp, and the "marker" in
-// replication_slot.hpp.
+// - The "record" is the reader's row in the table waybill_log_position, which holds a copy of its position. With
+//   PositionKeeper::caller a durable store keeps the position too, and with PositionKeeper::log none does.
+// - A "gap" is a part of the log that can no longer be read, whose rows are then read from the table.
+// - The "horizon" is a transaction id below which all transactions have been read. It selects the rows of a gap.
+// - The "marker" is a second slot that holds no log. Where no position can be saved, it shows that the table's existing
+//   rows have not all been read yet.
+// - LogPosition::server names the cluster and its timeline. LogPosition::node is the server's start time, so it differs
+//   after any restart, failover or restore.
 
 #include <thread>
 
@@ -22,6 +26,7 @@ constexpr std::string_view kIsSlotInactiveSql =
 constexpr std::string_view kRelationNameSql = R"(
 SELECT pg_class.oid::bigint, nspname || '.' || relname
 FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace WHERE pg_class.oid = to_regclass(?))";
+// `written_in` is the id of the transaction that wrote the record. A row that was loaded from a dump has another xmin.
 constexpr std::string_view kIsRecordFromDataFilesSql =
     "SELECT xmin::text = written_in FROM waybill_log_position WHERE slot = ?";
 constexpr std::string_view kOldestRunningXidSql = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::bigint";
@@ -96,6 +101,13 @@ void PostgresReader::warn_of_unlogged_rows(const std::vector<Finding>& findings)
     if (one.name == "log-row-filter" || one.name == "log-foreign") warn(one.detail);
 }
 
+// Works in three steps:
+// 1. It decides where to read on: from the place given by --seek, from the saved position, or from the slot alone.
+//    `gap` then says why rows may be missing before what the slot will send, or is empty.
+// 2. It registers the reader, and publishes the tables. If a source that has run before (`goes_on`) finds that they
+//    were unpublished for a while, the stream first reads the log up to that time. Until then the position has "0" for
+//    its publication, which matches none, so that a restart finds this gap again.
+// 3. It creates the slot if that is missing or invalidated (`is_new`), and begins to read the table if necessary.
 void PostgresReader::locate_start_position() {
   const ReplicationSlot::State state = slot_.state();
   if (!state.foreign_holder.empty())
@@ -147,6 +159,8 @@ void PostgresReader::locate_start_position() {
   if (position_.reads_existing) open_snapshot(snapshot);
 }
 
+// Checks the saved position against this server's history, and sets read_up_to_lsn_. Like the next three functions, it
+// returns why rows may be missing between the position and what the slot will send, or an empty text.
 std::string PostgresReader::follow_position(const ReplicationSlot::State& state) {
   if (position_.node != server_.postmaster_start_time && !position_.node.empty()) {
     // Transaction ids are used again after a restore. The record's horizon is valid only if the record was restored
@@ -194,6 +208,9 @@ std::string PostgresReader::follow_into_other_cluster(const ReplicationSlot::Sta
   return "the database is in another cluster now, as after an upgrade or a restore from a dump";
 }
 
+// `known` is the place up to which this server's log has no unread row. A reader never confirms more than its store has
+// saved, so a slot that is ahead of the store's position shows a gap. The record, however, may lag behind the slot. A
+// position from there shows that the slot was created anew only if even its restart_lsn is ahead.
 std::string PostgresReader::gap_before_slot(const ReplicationSlot::State& state, const SharedHistory& history) const {
   const std::string slot = "slot " + slot_.name();
   if (state.is_invalidated)
@@ -224,6 +241,8 @@ std::string PostgresReader::begin_without_position(const ReplicationSlot::State&
   return {};
 }
 
+// Applies --seek, whose argument is a time, `end` or an LSN. A slot can't go back. So for a time that the log may
+// already have passed, the rows are read from the table, by their create_time.
 void PostgresReader::seek(const ReplicationSlot::State& state) {
   const std::string& place = feed_.seek;
   if (const std::optional<Timestamp> time = parse_time(place)) {
@@ -274,7 +293,7 @@ void PostgresReader::register_or_create_marker(const ReplicationSlot::State& sta
   if (position_.reads_existing && !std::exchange(has_marker_slot_, true)) slot_.create_marker_slot();
 }
 
-/// Returns whether inserts may have gone unpublished since the position.
+/// Adds the missing tables to the publication. Returns whether inserts may have gone unpublished since the position.
 bool PostgresReader::publish() {
   publication_coverage_ = slot_.coverage(tables_);
   if (publication_coverage_.missing.empty()) return publication_coverage_.may_have_gap_since(position_.publication);
@@ -304,7 +323,7 @@ void PostgresReader::open_snapshot(const std::string& name) {
   auto connection = std::make_unique<Connection>(login_);
   connection->pipeline().begin("REPEATABLE READ, READ ONLY");
   if (!name.empty()) connection->pipeline().execute("SET TRANSACTION SNAPSHOT " + literal(name));
-  // Without row_security, a policy that hides rows is an error instead of a loss.
+  // With row_security off, a policy that would hide rows causes an error, and not a silent loss.
   connection->pipeline().execute("SET LOCAL statement_timeout = 0; SET LOCAL row_security = off");
   const int socket = PQsocket(connection->handle());
   // If the table was replaced by a copy, all its rows have a new xmin, and the horizon can't select those of the gap.

@@ -56,7 +56,9 @@ ReplicationConnection::~ReplicationConnection() {
   }
 }
 
-// Pipeline::wait() says why an encrypted connection can't rely on its socket.
+// Waits for input until that time at most, and hands it to libpq. Throws if the server has been silent for the timeout.
+// On an encrypted connection, data may be left in the decryption buffer while the socket shows none, so the wait is
+// short there.
 void ReplicationConnection::receive(Duration until) {
   PGconn* connection = handle_.get();
   Duration wait = std::min(until, last_received_at_ + timeout_) - steady_time();
@@ -113,6 +115,8 @@ std::optional<std::string_view> ReplicationConnection::next(Duration wait) {
   }
 }
 
+// Sends a standby status update: the LSNs that are written, flushed and applied, a time, and whether a reply is wanted.
+// The flushed LSN advances the slot, so a `confirmed` of 0 leaves it where it is.
 void ReplicationConnection::send_status(Lsn received, Lsn confirmed, bool wants_reply) {
   std::string message = "r";
   for (const Lsn number : {received, confirmed, confirmed, Lsn{0}})  // The last one is a time for statistics.

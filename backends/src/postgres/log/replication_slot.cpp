@@ -1,6 +1,9 @@
 // Creates, checks and removes what a log reader needs on a PostgreSQL server: a publication of its tables' inserts, and
 // a logical replication slot. The "marker" is a further slot that holds no log. For a reader that can't save its
 // position, it shows that the table's existing rows have not all been read yet.
+//
+// In the queries, `family` is a table with its partitions and inheritance children at any depth. The comment `report`
+// lets a query run with the planner's default settings (see postgres_pipeline.hpp).
 
 #include "postgres/log/replication_slot.hpp"
 
@@ -12,9 +15,15 @@ namespace {
 using backends::enclosed;
 using logs::requirement_finding;
 
-// Columns that not all versions have are read through JSON. A marker is physical and has never held any log.
-// A relay of an earlier release does not take the lock of kTakeRelayIdentityLockSql, and is known only by its default
-// name.
+// Takes the slot's name twice and then the marker's, and returns a row for each of the two that exists. A marker is
+// physical and has never held any log. Columns that not all versions have are read through JSON. The result has:
+// - 0: whether this is the slot itself, and not the marker;
+// - 1 and 2: whether it is active, and whether it is invalidated;
+// - 3 and 5: its confirmed_flush_lsn and restart_lsn;
+// - 4: whether it is for pgoutput and this database;
+// - 6 and 7: whether it has decoded any transaction, and whether it is a failover slot;
+// - 8: a description of the process that reads it, unless that is a relay. A relay holds the advisory lock of
+//   kTakeRelayIdentityLockSql. One of an earlier release does not, and is known only by its default application name.
 constexpr std::string_view kSlotStateSql = R"(
 SELECT /* report */ slot_name = ?, active, wal_status = 'lost' OR to_jsonb(slots) ->> 'invalidation_reason' IS NOT NULL,
     confirmed_flush_lsn::text, plugin = 'pgoutput' AND database = current_database(), restart_lsn::text,
@@ -26,9 +35,20 @@ FROM pg_replication_slots AS slots LEFT JOIN pg_stat_replication_slots USING (sl
 WHERE slot_name = ? OR (slot_name = ? AND slot_type = 'physical' AND wal_status IS NULL AND NOT active))";
 constexpr std::string_view kPublicationCommentSql =
     "SELECT COALESCE(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE pubname = ?";
-// A table is published if all relations that hold its rows are. A partition is published with its parent, but an
-// inheritance child is not, so the last column names such children of a table that is itself published. A child's
-// entry counts only if it came later than the child, and than its table's entry.
+// Takes the quoted names of the followed tables, one a line, and the publication's name. A table is published if all
+// relations that hold its rows are. A partition is published with its parent, but an inheritance child is not.
+//
+// `family` has a row for each table (`root`) and each descendant, with the transaction that attached it (`joined`) and
+// whether the publication covers it (`is_listed`). `tables` folds that into a row for each table. There `lacking` names
+// the relations that are unpublished or unlogged, and `last` is the highest OID of the family's "entries", their rows
+// in pg_publication_rel. A child's entry is left out if the same transaction attached the child or made the table's own
+// entry, since it then shows no gap. The result has:
+// - 0: the table's name;
+// - 1: whether all its inserts are published;
+// - 2 and 3: the OIDs of the publication and of the entry `last`;
+// - 4: whether the table is partitioned;
+// - 5: the later of the transactions that wrote the publication's row and that entry;
+// - 6: what to add to the publication, one name a line: the table, or if that is listed, the relations that it lacks.
 constexpr std::string_view kPublicationCoverageSql = R"(
 WITH RECURSIVE /* report */ names AS (SELECT unnest(string_to_array(?, chr(10))) AS name),
 publication AS (SELECT xmin, * FROM pg_publication WHERE pubname = ?),
@@ -54,11 +74,13 @@ SELECT name, pubinsert AND has_any AND lacking IS NULL, publication.oid::bigint,
     CASE WHEN age(entry.xmin) < age(publication.xmin) THEN entry.xmin ELSE publication.xmin END::text::bigint,
     COALESCE(CASE WHEN is_listed THEN lacking END, name)
 FROM tables LEFT JOIN publication ON true LEFT JOIN pg_publication_rel AS entry ON entry.oid = last ORDER BY name)";
-// The last column is a value for `publish` that adds inserts, and keeps what the publication's other subscribers get.
+// Returns whether the publication has inserts, whether it is FOR ALL TABLES, and a value for `publish` that adds
+// inserts and keeps what the publication's other subscribers get.
 constexpr std::string_view kPublicationSettingsSql = R"(
 SELECT pubinsert, puballtables,
     concat_ws(', ', 'insert', CASE WHEN pubupdate THEN 'update' END, CASE WHEN pubdelete THEN 'delete' END, 'truncate')
 FROM pg_publication WHERE pubname = ?)";
+// Returns each publication that has the table or a descendant, with its row filter and its columns, one a line.
 constexpr std::string_view kPublishedFiltersSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
@@ -68,12 +90,14 @@ SELECT DISTINCT pubname::text, to_jsonb(published) ->> 'rowfilter',
 FROM pg_publication_tables AS published JOIN pg_namespace ON nspname = schemaname
 JOIN pg_class ON relnamespace = pg_namespace.oid AND relname = tablename
 WHERE pg_class.oid = ANY (ARRAY(TABLE family)))";
+// Returns the publications that have the table or a descendant, and that Waybill did not create.
 constexpr std::string_view kForeignPublicationSql = R"(
 WITH RECURSIVE /* report */ family(oid) AS (
     SELECT to_regclass(?)::oid UNION SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = oid)
 SELECT pubname::text FROM pg_publication
 WHERE EXISTS (SELECT FROM pg_get_publication_tables(pubname::text) WHERE relid IN (TABLE family))
     AND COALESCE(obj_description(oid, 'pg_publication'), '') NOT LIKE 'Waybill follows %')";
+// Returns wal_level, the role, whether it may replicate, and how many slots are allowed and how many exist.
 constexpr std::string_view kReplicationSettingsSql = R"(
 SELECT current_setting('wal_level'), quote_ident(current_user),
     rolsuper OR rolreplication OR EXISTS (
@@ -135,7 +159,10 @@ std::string ReplicationSlot::PublicationCoverage::text() const {
          std::to_string(catalog_fingerprint[2]);
 }
 
-// One table of a pattern may have been dropped, so a lower OID or count is no sign of a gap.
+// catalog_fingerprint has the publication's OID, the highest OID of its entries for the tables, and the number of
+// partitioned tables. A publication that was created again has another OID, and a table that was removed and added
+// again has a higher entry. One table of a pattern may have been dropped, so a lower entry or count is no sign of a
+// gap.
 bool ReplicationSlot::PublicationCoverage::may_have_gap_since(std::string_view earlier) const {
   if (earlier.empty()) return false;
   std::array<std::uint64_t, 3> then{};
@@ -186,6 +213,8 @@ void ReplicationSlot::publish(logs::LogTables& tables) {
   statements_.driver().execute(publishing_sql(covered, now.has_publication) + comment, "publish the table");
 }
 
+// Says whether the publication has the tables' inserts, or the source can add them itself. `is_known` says that the
+// source has a position record, so an existing slot is its own and not one that it takes over from another program.
 Finding ReplicationSlot::publication_finding(logs::LogTables& tables, const State& now, bool is_known) {
   const std::string subject = "publication " + publication_;
   // The slot decodes each change with the catalogue of its time, so a new publication would skip what it holds.

@@ -33,8 +33,9 @@ class ReplicationSlot {
     bool has_been_read{false};     ///< The slot's statistics, which a crash resets, count at least one transaction.
     bool is_failover_slot{false};  ///< The slot is a failover slot.
     Lsn confirmed_flush_lsn{0};    ///< The slot's confirmed_flush_lsn.
-    Lsn restart_lsn{
-        0};  ///< The slot's restart_lsn. It lies before `confirmed_flush_lsn`, and never before the slot's creation.
+    /// The oldest place that the slot still needs. It lies before `confirmed_flush_lsn`, and never before the creation
+    /// of the slot.
+    Lsn restart_lsn{0};
     bool has_publication{false};
     bool is_publication_ours{false};  ///< The publication was created for this slot.
   };
@@ -58,7 +59,8 @@ class ReplicationSlot {
   /// Throws if the slot of that name serves another database or plugin.
   [[nodiscard]] State state();
   [[nodiscard]] PublicationCoverage coverage(logs::LogTables& tables);
-  /// Returns what must hold before the log can be followed. `is_known` says that the source has a record.
+  /// Returns what must hold before the log can be followed. `is_known` says that the source has a position record, so
+  /// that an existing slot is its own.
   [[nodiscard]] std::vector<Finding> requirements(logs::LogTables& tables, bool is_known);
   /// Returns only the requirements that concern no table.
   [[nodiscard]] std::vector<Finding> server_requirements();

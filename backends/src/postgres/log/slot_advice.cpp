@@ -8,6 +8,9 @@ namespace {
 
 constexpr std::int64_t kRetainedWalWarningBytes = std::int64_t{1} << 30;
 
+// Returns for each slot of this database 0: its name, 1: whether it is being read, 2: whether the server has given it
+// up, 3: the bytes of log that it holds back, 4: the same for people to read, 5: the server's limit for that, and 6:
+// whether it belongs to a source of Waybill.
 constexpr std::string_view kRetainedWalSql = R"(
 SELECT slot_name::text, active, wal_status = 'lost', held, pg_size_pretty(held),
     current_setting('max_slot_wal_keep_size'),
@@ -18,7 +21,9 @@ FROM pg_replication_slots, CAST(COALESCE(CASE WHEN pg_is_in_recovery() THEN pg_l
 WHERE database = current_database() ORDER BY slot_name)";
 constexpr std::string_view kHasWildcardSyncStandbySql =
     "SELECT strpos(current_setting('synchronous_standby_names'), '*')";
-// Every role sees the names of other sessions' applications, and their databases. A standby's sender has none.
+// Returns whether Patroni is connected, the number of physical standbys, the slots that failover slots wait for, and
+// the database's name. It uses what every role may see of other sessions: their application names and their databases.
+// A standby's WAL sender has no database.
 constexpr std::string_view kReplicationTopologySql = R"(
 SELECT /* report */ EXISTS (SELECT FROM pg_stat_activity WHERE application_name LIKE 'Patroni%'),
     (SELECT count(*) FROM pg_stat_replication JOIN pg_stat_activity AS sender USING (pid) WHERE sender.datid IS NULL),

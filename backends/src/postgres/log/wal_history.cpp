@@ -15,6 +15,8 @@ Lsn end_of_timeline(std::uint64_t timeline, const std::string& history) {
   return 0;
 }
 
+/// Streams the slot from `commit` without confirming anything, and returns the Begin message of the first transaction.
+/// Returns nullopt if a keepalive ('k') shows that the server has passed that place before it sends any data ('w').
 std::optional<BeginMessage> first_transaction(Lsn commit, const PostgresOptions& login, const ReplicationSlot& slot) {
   ReplicationConnection connection(login);
   connection.stream(slot.name(), slot.publication(), commit);
@@ -50,6 +52,13 @@ WalServerQueries wal_queries_for(const PostgresOptions& login, const ServerIdent
           [&] { return slot.state(); }, [&](Lsn commit) { return first_transaction(commit, login, slot); }};
 }
 
+// `at` is the place up to which the log was read, and `last` is the commit of the last transaction that had events. The
+// result has the place up to which this log has no unread row, the place from which it is safe to go on (0 for wherever
+// the slot is), and whether rows were read that this log lacks. There are three cases:
+// - On another timeline, the two logs are the same up to the fork.
+// - If the server has not restarted since the position, the log is the same.
+// - After a restart, the slot is asked for the transaction `last` again, if it still has it. The log is the same if
+//   that comes with the same LSN and commit time.
 SharedHistory shared_history(const logs::LogPosition& position, const ServerIdentity& server,
                              const WalServerQueries& ask) {
   const Lsn at = parse_lsn(position.at);
@@ -72,7 +81,8 @@ SharedHistory shared_history(const logs::LogPosition& position, const ServerIden
   return is_same ? SharedHistory{at, last} : SharedHistory{0, 0, true};
 }
 
-// A position from before a gap says nothing of the slot as it is now.
+// The slot stays where it is while the table is being read. A position from before a restart of the server, or from
+// before the slot's place at this reader's start (`first`), says nothing of the slot as it is now.
 bool may_advance_slot(const logs::LogPosition& safe, const logs::LogPosition& current, Lsn first) {
   return !safe.reads_existing && !current.reads_existing && safe.node == current.node && parse_lsn(safe.at) >= first;
 }
