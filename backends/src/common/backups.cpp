@@ -86,7 +86,8 @@ std::uint64_t count_stored_events(Statements& statements, const std::optional<Ta
   const Driver& driver = statements.driver();
   std::int64_t count = 0;
   std::set<std::string_view> tables(kEventTableNames.begin(), kEventTableNames.end());
-  // The name is empty if the database has no such table.
+  // The events of an existing table are counted in the last table of its mapping: that of its copies, or else the table
+  // itself. The name is empty if the database has no such table.
   const std::string own =
       tolerating({ErrorCode::schema}, [&] { return chosen ? tables_of_mapping(statements, *chosen).back() : ""; });
   if (!own.empty()) tables.insert(own);

@@ -30,7 +30,9 @@ class Dialect {
     std::string_view now;            ///< The store's time, in a statement that begins with Statement::add_now().
     std::string_view null_time_sql;  ///< NULL in place of a time.
     std::string_view integer_type;   ///< The type to which a 64-bit integer is cast.
-    std::string_view invalid_row_status_sql;  ///< A status that an index finds, and that no committed delivery row has.
+    /// The status that an invalid row gets in the delivery table until the same transaction marks it as dead. An index
+    /// must be able to find it, and it must not be mistaken for the state of any committed row.
+    std::string_view invalid_row_status_sql;
     std::string_view primary_index;   ///< The index that is the primary key; empty if `table_columns` gives that key.
     std::string_view trigger_advice;  ///< What to do when the trigger that copies rows is missing.
     std::chrono::seconds trigger_check_interval;  ///< How long a relay trusts that this trigger is still there.

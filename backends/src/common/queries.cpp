@@ -25,7 +25,8 @@ Attempt read_attempt(const Statement& row) {
   return attempt;
 }
 
-/// Rows with no status, or with an unknown one, are in no count. Writer findings name them.
+/// Checks the status in column 0. Rows with none, or with an unknown one, are left out of all counts; `doctor` reports
+/// them.
 bool has_known_status(const Statement& row) { return !row.is_null(0) && row.count(0) < kAllStatuses.size(); }
 
 /// Prepares a sample without headers: every relay takes samples, also on a device, and headers may have 64 KiB.
@@ -89,6 +90,7 @@ std::vector<AttemptOfEvent> recent_attempts_of(Table& table, std::size_t limit) 
   });
 }
 
+// The query has one limit for each of its four parts: new, scheduled, failed and claimed events.
 std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
   std::vector<Event> events = rows_of(sample_query(view, "sample_backlog").add(limit, limit, limit, limit), read_event);
   std::erase_if(events, [](const Event& event) { return is_dead(event); });
@@ -97,6 +99,9 @@ std::vector<Event> sample_by_indexes(Statements& view, std::size_t limit) {
   return events;
 }
 
+// Completes a sample of the backlog for a table without the usual indexes. `front` has the first `limit` events by id,
+// which may all be scheduled for later, so this adds events that are waiting now. Rows of an existing table that no
+// relay has seen yet may have the id 0, and come last.
 std::vector<Event> extend_backlog_sample(Table& table, std::vector<Event> front, std::size_t limit, Timestamp now) {
   const auto waits = [&](const Event& event) { return event.publish_status != Status::pending || is_due(event, now); };
   const auto waiting = static_cast<std::size_t>(std::count_if(front.begin(), front.end(), waits));
@@ -122,12 +127,15 @@ std::vector<ChannelBacklog> count_by_channel(Table& table) {
 
 std::optional<Timestamp> create_time_of(Table& table, std::optional<std::int64_t> id) {
   if (!id) return std::nullopt;
+  // Rows that no relay has seen yet all have the id 0, so the oldest is found by its time.
   if (*id == 0 && table.traits().assigns_ids_on_discovery)
     return first_time(table.view(View::unfinished).named("adopted_oldest"));
   Statement& query = table.view(View::unfinished).named("create_time_of");
   return first_time(table.add_key(query, *id));
 }
 
+// The columns of `counts` are: 0 the status, 1 its number of events, 2 how many of them are dead, and 3 the first id,
+// which is NULL unless the status is pending.
 Stats stats_of(Table& table, Statement& counts) {
   Stats stats;
   std::optional<std::int64_t> first_pending;
@@ -141,6 +149,9 @@ Stats stats_of(Table& table, Statement& counts) {
   return stats;
 }
 
+// The columns of `groups` are: 0 the status, 1 the channel, 2 the topic, 3 the number of events, 4 how many of them are
+// dead, and 5 the first id that is not dead. Several rows may have the same status, channel and topic, and are added
+// up.
 EventCounts counts_of(Table& table, Statement& groups) {
   EventCounts counts;
   Stats& stats = counts.stats;
@@ -188,6 +199,9 @@ Stats with_removed_event_counts(Table& table, Stats stats) {
   return stats;
 }
 
+// Reads one page of a replay. An event's position is its claim time and its id, and `published` binds the query for the
+// delivered events after a position. The query `held` returns the channel, topic and position of the events that the
+// request's owner has in progress. The page is `complete` if no event after its start was archived or purged.
 PublishedPage read_published(Statements& statements, const PublishedRequest& request, const PublishedRows& published) {
   PublishedPage page{.seen = request.after};
   for (const Query held(statements.named("held").add(request.owner)); held->next();)

@@ -1,5 +1,7 @@
-// Turns the payload and the headers of an existing table's row into JSON. The SELECT returns each as one "raw" string,
-// which has the mapping's settings followed by the column's unchanged value; raw_value.hpp describes that format.
+// Turns the payload and the headers of an existing table's row into JSON. The SELECT returns each as one "raw" string:
+// kRawValuePrefix, then items with the mapping's settings, then the column's unchanged value. An item is a RawItemTag
+// letter, a text in hexadecimal and a comma. The value is a RawValueTag letter and all that follows. For example,
+// `waybill raw,p242e61,s{"a":1}` is the text `{"a":1}` with the path `$.a`.
 
 #include "common/raw_value.hpp"
 
@@ -16,7 +18,8 @@
 namespace waybill::backends {
 namespace {
 
-/// Returns nullopt for a text that only begins with the mark, as a row of waybill's own table on SQLite could.
+/// Returns nullopt unless the text is a well-formed raw string. A payload in Waybill's own table on SQLite could begin
+/// with the prefix by chance.
 std::optional<RawValue> parse_raw(std::string_view text) {
   if (!text.starts_with(kRawValuePrefix)) return std::nullopt;
   RawValue raw;
@@ -95,7 +98,9 @@ std::optional<std::string> bytes_of_hex(std::string_view digits) {
   return bytes;
 }
 
-// A value that lacks the path is taken whole.
+// Returns the payload as JSON. If the path finds nothing, the whole value is used. A value whose content type is not
+// JSON is wrapped by binary_payload(). Otherwise valid JSON is kept as it is. Anything else is wrapped too, except for
+// text without a content type, which becomes a JSON string.
 std::string payload_of(RawValue raw) {
   if (!raw.value) return "null";
   const std::string& whole = *raw.value;
@@ -118,7 +123,8 @@ std::optional<std::string> headers_of(RawValue raw) {
   } else if (own && json_fault(*own)) {
     own = json_string(*own);
   }
-  // A binary body has its type within the payload.
+  // A JSON payload has no place for a type such as application/ld+json, so that goes into a header. Any other type is
+  // within the payload that binary_payload() makes.
   if (is_json_type(raw.content_type) && raw.content_type != "application/json")
     raw.headers.emplace_back("datacontenttype", raw.content_type);
   return raw.headers.empty() ? own : json_with_members(own, raw.headers);

@@ -53,6 +53,7 @@ class SqlRepository final : public IEventRepository,
                             public detail::IServerConnection,
                             public detail::IOverdueRows,
                             public IStoreMaintenance {
+  /// Is true for MySQL and PostgreSQL, whose stores alone have has_news().
   static constexpr bool kIsOnServer = requires(Store & store) { store.has_news(); };
 
  public:
@@ -231,6 +232,8 @@ class SqlRepository final : public IEventRepository,
       return purged;
     });
   }
+  /// Updates the daily counts. In the background, a rollup that has finished is followed by a pause that grows with the
+  /// number of rows that each rollup has to read again.
   RollupResult rollup(std::size_t limit) override {
     const bool is_throttled = maintenance_priority_ == Priority::background;
     if (limit == 0 || (is_throttled && rollup_throttle_.is_paused_at(now()))) return {};
@@ -351,6 +354,9 @@ class SqlRepository final : public IEventRepository,
     return batch.events.empty() ? std::vector<AppendResult>{} : append_events(store_, std::move(batch));
   }
 
+  /// Archives or purges through `some`, which removes the old events within a scope. A user's command searches the
+  /// whole table. Background maintenance searches only the ranges of keys in which RemovableRowFinder expects old
+  /// events.
   std::size_t remove(Removal removal, Timestamp before, std::size_t limit, const RemovableRowFinder::Remove& some) {
     if (limit == 0) return 0;
     age_corrector_.start_ages();
@@ -359,6 +365,8 @@ class SqlRepository final : public IEventRepository,
                : some({}, limit);
   }
 
+  /// Applies an operator's command. `allowed` is the filter narrowed to the statuses that the command may change, or
+  /// nullopt if none is left. The claims' cursors are reset, since a changed event may lie before them.
   std::size_t change(const std::optional<EventFilter>& allowed, Change how, const ChangeInput& input,
                      std::size_t limit) {
     const std::size_t changed = allowed && limit != 0 ? change_events(store_, *allowed, how, input, limit) : 0;

@@ -27,6 +27,8 @@ std::size_t count_consecutive_ids(std::span<const std::int64_t> ids) {
 
 }  // namespace
 
+// Each part is either one long run of consecutive ids, or a list that collects short runs until a long one begins or
+// the list is full.
 std::vector<IdPart> id_parts(std::span<const std::int64_t> ids) {
   std::vector<IdPart> parts;
   for (; !ids.empty(); ids = ids.subspan(parts.back().ids.size())) {
@@ -103,6 +105,8 @@ Statement& Statements::get_list(std::string_view text, std::size_t count, const 
   });
 }
 
+// For a range of ids, the text's last `IN (…)` becomes `BETWEEN ? AND ?`. That is `IN ({list})` on a server, and on
+// SQLite a subquery of json_each(), which ends in two brackets.
 Statement& Statements::get_for(const IdPart& part, std::string_view text, const char* table) {
   if (!part.is_range) return get_list(text, part.ids.size(), table);
   return cached({text.data(), table, SIZE_MAX}, [&] {
@@ -118,6 +122,7 @@ Statement& Statements::get_rows(std::string_view text, std::size_t count, std::s
   return cached({text.data(), nullptr, count}, [&] { return prepare(text, {{"rows", repeated(row, count)}}); });
 }
 
+// Builds `(SELECT 0, …) UNION ALL (SELECT 1, …)` from `count` copies of the SELECT.
 Statement& Statements::get_union(std::string_view select, std::size_t count) {
   return cached({select.data(), "union", count}, [&] {
     const std::string_view rest = select.substr(std::string_view("SELECT").size());

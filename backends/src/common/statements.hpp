@@ -28,9 +28,10 @@ struct Driver {
   /// Runs SQL without parameters and without preparing it. `doing` goes into the error message.
   std::function<void(const std::string& sql, const std::string& doing)> execute;
   std::string_view (*text)(std::string_view name);  ///< Looks up a query of sql/DIALECT/queries.
-  std::size_t migrations;
-  std::span<const Substitution> names;                ///< Substitutions that any query of the dialect may use.
-  bool list_places;                                   ///< A list is a {list} of placeholders, not one value.
+  std::size_t migrations;                           ///< Their number, which is also this build's schema version.
+  std::span<const Substitution> names;              ///< Substitutions that any query of the dialect may use.
+  /// Is true on servers, where a list is bound as a {list} of placeholders. On SQLite it is one parameter in JSON.
+  bool list_places;
   bool (*id_before)(std::int64_t a, std::int64_t b);  ///< Compares ids in the order of the tables.
   bool (*has_table)(Statements& statements, std::string_view name);
   std::string (*kept_name)(std::string name);           ///< Fits the name of a note or a counter into its column.

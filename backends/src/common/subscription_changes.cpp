@@ -30,7 +30,9 @@ bool has_subscriptions(Statements& statements, const std::string& event_table) {
   return !statements.note(name).value_or("").empty();
 }
 
-// The number is stored, so this must never change.
+// Each table has a queue of the events that its subscriptions must look at again. It is stored among the subscriptions'
+// queues, under a number that no subscription's id can equal because it is not positive. The number is stored, so this
+// must never change.
 std::int64_t changed_events_queue_number(const std::string& event_table) {
   return -static_cast<std::int64_t>(detail::fnv1a(event_table, 0) >> 1U);
 }
@@ -42,6 +44,8 @@ void insert_queued_deliveries(Statements& statements, std::int64_t queue, std::s
   });
 }
 
+// Adds the claimed events that have not been offered yet to the queue of changed events. The search for new events
+// finds only pending ones, so it would miss these once they are finished.
 void queue_unoffered_claimed_events(Table& table, std::span<const Event> events) {
   if (events.empty()) return;
   Statements& statements = table.rows();

@@ -1,6 +1,12 @@
 // Reads and writes the tables in which an SQL store keeps its subscriptions and their deliveries. A "mark" is the
 // record that an event was checked against the subscriptions' filters, and a "walk" is a scan of ids in one direction.
 // An event is "owed" while a subscription still needs it, and maintenance must not remove it then.
+//
+// A delivery of an event to a subscription is first "queued". It becomes "held", a row of another table, if it fails or
+// has to wait. The "head" is a metadata entry that is not empty while the event table has subscriptions, and its row
+// serves as their lock. The statements are in subscriptions.sql, and waybill/subscription_tables.hpp documents the
+// methods. Some of those handle many subscriptions in one statement to save round trips. On SQLite they fall back to
+// the base class, which makes one call for each.
 
 #include "common/subscription_tables.hpp"
 
@@ -77,6 +83,11 @@ std::string history_table(SubscriptionRows::Id subscription) { return "'" + std:
 
 constexpr std::string_view kOutboxIdColumn = "biz_outbox_event.id";
 
+// Returns the condition that no subscription needs the event whose id is the SQL expression `event_id`, or an empty
+// text if the table has no subscriptions. The text `unowed` requires that the event has a mark or is deleted, that it
+// is not queued as changed, and that no subscription is catching up. `unqueued` requires that it has no queued or held
+// delivery.
+//
 // render_sql() can't be used, as `event_id` may hold an adopted table's placeholders. `table` has no quote.
 std::string not_needed_by_subscriptions_sql(Statements& statements, const std::string& table,
                                             std::string_view event_id) {
@@ -98,6 +109,9 @@ std::string not_needed_by_subscriptions_sql(Statements& statements, const std::s
 // On a server, the note's row is the lock. In a cluster, the write makes one of two transactions start again.
 void lock_subscriptions(Table& table) { table.rows().add_note(note_name(table, kSubscriptionsNote), ""); }
 
+// Binds the first id and the limit of a walk. The queries compare with >= or <=, so the first id is one step beyond
+// `walk.after`, or else the lowest or highest id of all; `with_sign` says whether ids are signed. If that step wraps
+// around, no id is left, and the limit becomes 0.
 Statement& bind_walk_parameters(Statement& statement, const SubscriptionRows::Walk& walk, bool with_sign) {
   const std::uint64_t lowest = with_sign ? std::uint64_t{1} << 63U : 0;
   const std::uint64_t begin = walk.backwards ? lowest - 1 : lowest;
@@ -366,6 +380,7 @@ void SqlSubscriptionTables::set_states(const BySubscription<std::string>& states
   }
 }
 
+// Returns, for each subscription, the first rows of its queue up to its limit, and when its first held delivery is due.
 auto SqlSubscriptionTables::fronts(const BySubscription<std::size_t>& limits) -> std::vector<Front> {
   if (!is_on_server()) return SubscriptionRows::fronts(limits);
   Statements& statements = open_store_.rows();
@@ -418,6 +433,8 @@ void SqlSubscriptionTables::dequeue_all(const BySubscription<Id>& deliveries) {
 
 auto SqlSubscriptionTables::counts() -> BySubscription<Counts> {
   std::map<Id, Counts> all;
+  // The columns are: 0 the subscription, 1 whether the deliveries are dead, 2 whether they have failed before, 3 their
+  // number, and 4 when the oldest was queued.
   for (const Query row(named("delivery_counts")); row->next();) {
     Counts& counts = all[row->integer(0)];
     const bool dead = row->integer(1) != 0;

@@ -32,7 +32,7 @@ struct Batch {
 class Table {
  public:
   struct Traits {
-    std::string name;           ///< The scope of its notes and attempts. It is empty for biz_outbox_event.
+    std::string name;           ///< The name under which its metadata and attempts are kept; empty for the outbox.
     bool archive;               ///< The table has an archive and daily counts.
     bool bounded;               ///< The store's size limits apply, and finished events may be purged to make room.
     bool has_external_writers;  ///< Other programs write to rows() with plain SQL.
@@ -113,8 +113,9 @@ class Table {
   /// Registers new rows in rows() as a claim would, and returns whether there may be more. Unless it `waits`, it leaves
   /// that to another connection that is already doing so.
   virtual bool discover(bool /*waits*/) { return false; }
-  /// Where subscriptions know events by the table's own keys, returns the first few thousand unfinished rows without a
-  /// mark. Otherwise returns nullopt, and rows() has all events that subscriptions can know.
+  /// Where subscriptions know events by the table's own keys, returns the first few thousand unfinished rows that have
+  /// not been checked against the subscriptions' filters. Otherwise returns nullopt, and rows() has all events that
+  /// subscriptions can know.
   [[nodiscard]] virtual std::optional<std::vector<std::int64_t>> ids_without_fan_out_record() { return std::nullopt; }
   /// Purges finished events from a table without an archive, and returns their number.
   virtual std::size_t remove_finished(const KeyBounds& /*keys*/, Timestamp /*before*/, std::size_t /*limit*/) {

@@ -17,7 +17,9 @@ struct PendingRow {
   bool is_offered{false};
 };
 
-/// Reads a PendingRow from the columns that begin at `first`. `event` is scratch space that saves allocations.
+/// Reads a PendingRow from the columns that begin at `first`: the id, the start of the mark or NULL, event_no,
+/// aggregate_id, event_type, create_time and the due time. The four in the middle show whether the mark is of this
+/// event or of an earlier one with its id. `event` is scratch space that saves allocations.
 PendingRow read_pending_row(const Table& table, const Statement& row, int first, Event& event) {
   event.event_no = row.text(first + 2);
   event.aggregate_id = row.text(first + 3);
@@ -27,7 +29,8 @@ PendingRow read_pending_row(const Table& table, const Statement& row, int first,
           !row.is_null(first + 1) && is_offered(row.text(first + 1), event, has_fixed_create_time(table))};
 }
 
-/// Returns the pending events after `place` that have its due time, or with `later` those of all later times.
+/// Returns the pending events after `place` that have its due time, or with `later` those of all later times. Events
+/// without a due time come first, so the condition on that time has four forms.
 std::vector<PendingRow> read_pending_rows_after(Table& table, const ISubscriptionTables::PendingPlace& place,
                                                 bool later, std::size_t limit) {
   constexpr std::array<std::string_view, 4> kDue{"IS NULL", "= ?", "IS NOT NULL", "> ?"};
@@ -97,9 +100,12 @@ class PredecessorScan {
 
 }  // namespace
 
+// Reads the next page of pending events, in the order of due time and id, and returns those that were not offered. It
+// advances `place`, which is empty at the start of a search and again after its end.
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<PendingPlace>& place, std::size_t limit) {
   Table& table = open_store_.table();
-  // The unmarked rows may not be in rows() yet. But only rows() reveals a row that reuses an id and its mark.
+  // An existing table's unmarked rows may not be in its delivery table, rows(), yet, so the first page asks the table
+  // for them. But only rows() reveals a row that reuses an id and its mark.
   Ids ids = place ? Ids{} : table.ids_without_fan_out_record().value_or(Ids{});
   const PendingPlace from = std::exchange(place, std::nullopt).value_or(PendingPlace{});
   for (const bool later : {false, true}) {
@@ -113,6 +119,8 @@ SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered(std::optional<Pendin
   return ids;
 }
 
+// Returns unoffered events that precede the given ones in their aggregates, with one PredecessorScan for each
+// aggregate. An existing table that can list all its unmarked rows returns those instead.
 SqlSubscriptionTables::Ids SqlSubscriptionTables::unoffered_before(std::span<const Event* const> events,
                                                                    std::size_t limit) {
   Table& table = open_store_.table();

@@ -24,7 +24,8 @@ constexpr Duration kMaxCreateToCommit = std::chrono::minutes{10};
 constexpr Duration kMinTableReviewInterval = std::chrono::seconds{5};
 constexpr Duration kReviewPausePerTable = std::chrono::milliseconds{500};
 
-/// Returns the key as a number if it is a single whole number, and otherwise nullopt.
+/// Returns the key as a number if it is a single whole number, and otherwise nullopt. The key is in the form of
+/// encode_word(), which puts `=` before a value.
 std::optional<std::uint64_t> integer_key_of(std::string_view key_as_words) {
   return detail::parse_number<std::uint64_t>(key_as_words.substr(1));
 }
@@ -106,7 +107,8 @@ void LogReader::apply_table_options() {
 }
 
 // Records a time at which the table did not exist yet: that of the last event that was read, or of the source's first
-// start if that is later. Unless the source has been idle, the table was created within seconds of that time.
+// start if that is later. Unless the source has been idle, the table was created within seconds of that time. One is
+// added so that the value is never kNeedsNoVerification.
 void LogReader::mark_unverified(const std::string& name) {
   position_.unverified.try_emplace(name, microseconds_of(std::max(position_.listed, position_.committed)) + 1);
 }
@@ -138,7 +140,9 @@ bool LogReader::verify_or_suspend(const std::string& name, const std::optional<R
   return reason == SuspensionReason::none;
 }
 
-// A table that the account may not read yet passes for now, and is verified again before its rows are sent.
+// Checks an unverified table by two samples: `logged`, its first row in the log if that has come, and the first row
+// that it holds now. A table that the account may not read yet passes for now, and is verified again before its rows
+// are sent.
 SuspensionReason LogReader::find_suspension_reason(const std::string& name, const std::optional<RowSample>& logged) {
   const auto unverified = position_.unverified.find(name);
   if (unverified == position_.unverified.end() || unverified->second == kNeedsNoVerification ||
@@ -158,6 +162,7 @@ SuspensionReason LogReader::find_suspension_reason(const std::string& name, cons
       return SuspensionReason::copied;
   const std::optional<Timestamp> created = logged ? logged->created : first ? first->created : std::nullopt;
   const Timestamp arrived = logged ? commit_time_ : time_of(unverified->second);
+  // A row does not count as old if a writer in another time zone would explain its age.
   const bool is_old =
       created && *created < arrived - kMaxCreateToCommit && table->time_zone_warning(*created, arrived).empty();
   return is_old ? SuspensionReason::old : SuspensionReason::none;
@@ -179,8 +184,8 @@ std::optional<RowSample> LogReader::first_row_of(const std::string& name) {
 }
 
 // A member's entry is CONTENT:KEY of its current first row, followed by a comma and the same for its previous first
-// row. The previous one is needed if the entry is updated after rows were moved out, but before their new table is
-// verified.
+// row. CONTENT is a hash, and KEY is UINT64_MAX unless the key is an integer. The previous row is needed if the entry
+// is updated after rows were moved out, but before their new table is verified.
 void LogReader::record_first_row(const std::string& name, const RowSample& row) {
   std::string& record = position_.first_row_by_table[name];
   const std::string now =
@@ -191,7 +196,7 @@ void LogReader::record_first_row(const std::string& name, const RowSample& row) 
 
 // is_row_in_other_followed_table() can't find rows that were moved, because the member no longer has them. But a job
 // that archives rows takes the oldest first. So the new table has what used to be the member's first row, or a key
-// between that row and the member's current first row. A move of any other rows can be recognised only by their
+// between that row and the member's current first row. Any other moved rows can be recognised only by their
 // create_time.
 bool LogReader::was_row_moved_from_member(const RowSample& sample, const std::string& name) {
   const std::optional<std::uint64_t> key = integer_key_of(sample.key);

@@ -72,6 +72,8 @@ std::string database_in(const Url& url) {
   return option != nullptr ? *option : std::string(detail::trim(url.path, "/"));
 }
 
+/// Returns waybill_DATABASE[_SCHEMA]_TABLE. If that is too long or has characters that a slot's name can't have, it is
+/// cut and cleaned, and ends in a hash of the whole name, so that different names stay apart.
 std::string default_slot(const Url& url, const TableModel& model, const std::string& pattern) {
   const std::string* schema = url.option("schema");
   const std::string whole = "waybill_" + database_in(url) + (schema != nullptr ? "_" + *schema : "") + "_" +

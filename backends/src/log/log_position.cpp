@@ -89,6 +89,8 @@ void parse_line_value(std::string_view rest, std::map<std::string, std::string>&
   }
 }
 
+/// Returns a line `column` for each column. Before them, `altered` says that columns may have moved since, and
+/// `extended` that they may only have been retyped or appended.
 std::string lines_of_shape(const TableShape& shape) {
   std::string lines = shape.may_be_moved ? "altered\n" : shape.may_be_altered ? "extended\n" : "";
   for (const Column& one : shape.columns)
@@ -110,6 +112,7 @@ void read_shape_line(std::string_view key, std::string_view rest, TableShape& sh
 
 }  // namespace
 
+// NULL becomes `-`, and any other value becomes `=` followed by its percent-encoded bytes.
 std::string encode_word(std::optional<std::string_view> value) {
   std::string word = value ? "=" : "-";
   for (const char c : value.value_or(""))

@@ -58,13 +58,14 @@ enum class SuspensionReason : std::uint8_t {
 struct LogPosition {
   // Who reads the log, and into which store.
   std::string reader{};            ///< The unique name of the reader's run. It is empty after a clean stop.
-  std::uint64_t fencing_token{0};  ///< A fencing token, which rises whenever another reader takes over.
+  std::uint64_t fencing_token{0};  ///< It rises whenever another reader takes over.
   std::string store{};             ///< The origin of the store that gets the events. It is empty for a store in memory.
   std::string store_file{};
   Timestamp written{};      ///< When the position record was written.
   bool is_complete{false};  ///< The reader stopped cleanly, and had delivered everything that it had read.
-  /// PostgreSQL, and only in the record of a durable store: the LSN up to which the slot may have been advanced, and
-  /// behind it the `server` on which that was. The record's `at` is no such bound, since it waits for the deliveries.
+  /// PostgreSQL, and only in the record of a durable store: the LSN up to which the slot may have been advanced,
+  /// followed by the `server` on which that was. The record's `at` can't serve as that bound, because it advances only
+  /// as events are delivered, while the slot advances once they are stored.
   std::string released_lsn{};
 
   // Which server's history the position belongs to.
@@ -98,7 +99,7 @@ struct LogPosition {
   std::string generation{};
   std::map<std::string, TableShape> shapes{};  ///< MySQL: each table's columns at `at`.
   /// A table's "floor" separates the rows that the operator chose to skip (existing=skip, --seek) from later ones. Rows
-  /// with a lower MappedRow::serial are not sent when a gap is filled from the table.
+  /// with a lower MappedRow::order_value are not sent when a gap is filled from the table.
   std::map<std::string, std::uint64_t> skip_floors{};
   /// When each floor was set, in microseconds by the server's clock.
   std::map<std::string, std::uint64_t> skip_floor_micros{};

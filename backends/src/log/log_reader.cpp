@@ -1,6 +1,10 @@
 // Implements LogReader, the part of reading a database's log that is the same for PostgreSQL and MySQL. It chooses the
 // position at which to continue, turns inserted rows into batches of events, and keeps a copy of the position (the
-// "record") with the followed database.
+// "record") with the followed database. Each reader that takes over raises the position's fencing token.
+//
+// Rows from before the first start, or from a "gap" that the server has discarded from its log, are read from the
+// table. A table's "floor" keeps out the rows that the operator chose to skip (log_scope.cpp). A "reference" finds an
+// event's row again, and a "milestone" is a batch whose position the caller must save before it reads on.
 
 #include "log/log_reader.hpp"
 
@@ -47,7 +51,7 @@ void LogReader::start(const std::string& position) {
   choose_position(position);
   was_replaced_ = is_position_from_record_ && !position.empty();
   adapt_to_changed_table();
-  if (!feed_.seek.empty()) {
+  if (!feed_.seek.empty()) {  // The operator has given --seek: `table`, `end`, a time or a place in the log.
     position_.reads_existing = feed_.seek == "table";
     position_.fills_gap = false;
     position_.after.clear();
@@ -64,7 +68,7 @@ void LogReader::start(const std::string& position) {
     for (const std::string& name : tables_.names()) position_.skip_floors[name] = 0;
   }
   const bool is_first = position_.at.empty();
-  std::map<std::string, std::uint64_t> initial_floors;
+  std::map<std::string, std::uint64_t> initial_floors;  // The floors from before the place in the log is chosen.
   if (feed_.seek.empty() ? is_first && !position_.reads_existing : feed_.seek != "table")
     for (const std::string& name : tables_.names()) initial_floors[name] = current_floor_of(name);
   locate_start_position();
@@ -150,7 +154,7 @@ bool LogReader::is_same_database() const {
   return feed_.adopts || (recorded_position_ && position_record_.is_in_database());
 }
 
-// A position of an earlier turn is ignored, because it would undo the progress of the reader that came after it.
+// A position with another fencing token is ignored, because it would undo the progress of a later reader.
 void LogReader::confirm(const std::string& position) {
   const LogPosition safe = LogPosition::parse(position);
   if (safe.fencing_token != position_.fencing_token) return;
@@ -183,7 +187,7 @@ std::string LogReader::sign_off(const std::string& position, const std::string& 
   return last;
 }
 
-/// Reads on for up to a second. Returns false if that is not allowed, or has brought anything for the caller.
+/// Reads on for up to a second. Returns false if that is not allowed, or if it has put anything into the batch.
 bool LogReader::read_to_end() {
   if (!target_end_of_log()) return false;
   const Duration until = steady_time() + std::chrono::seconds{1};
@@ -304,7 +308,7 @@ void LogReader::set_current_transaction(const std::string& transaction, Timestam
 
 bool LogReader::add_row(LogTable& table, std::span<const Value> values, std::string_view flaw) {
   if (!should_emit_row(table, values)) return false;
-  if (++row_ordinal_ <= position_.rows && position_.transaction == transaction_) return false;
+  if (++row_ordinal_ <= position_.rows && position_.transaction == transaction_) return false;  // Already read.
   if (commit_time_ < position_.not_before || (flaw.empty() && !table.is_event(values))) return false;
   position_.not_before = {};
   position_.transaction = transaction_;

@@ -18,8 +18,8 @@ inline constexpr std::chrono::seconds kLockIdleLimit{60};
 ///
 /// Streaming the log from a saved place is not enough, for three reasons:
 /// - Two copies of the position may exist: the caller's, and the record in the database (PositionRecord). Another relay
-///   may have advanced the record, so start() chooses between them. Each takeover raises LogPosition::turn, and a
-///   position of an earlier turn is never confirmed, so a former reader can't move the record back.
+///   may have advanced the record, so start() chooses between them. Each takeover raises the fencing token, and a
+///   position with an earlier token is never confirmed, so a former reader can't move the record back.
 /// - Some rows are only in the table: those from before the first start, and those of a part of the log that the server
 ///   has discarded (a "gap"). TableRead reads them before the log continues. The log may have the same rows, so the
 ///   reader remembers the latest ones from the table and drops them when they come again.
@@ -42,6 +42,9 @@ class LogReader : public ILogReader {
   LogReader& operator=(const LogReader&) = delete;
 
   void introduce(const LogFeed& feed) final { feed_ = feed; }
+  /// Chooses the position, applies --seek and the options about tables to it, and has the subclass find it in the log.
+  /// If the tables' present rows are to be skipped, it sets their floors. Those are read twice, before and after the
+  /// place in the log is chosen; LogPosition::initial_floors says why.
   void start(const std::string& position) final;
   LogBatch read(Duration wait, std::size_t most_bytes) final;
   LogBatch read_events(Duration wait, std::size_t most_bytes) final;
@@ -119,7 +122,7 @@ class LogReader : public ILogReader {
   void handle_truncation(const std::string& name, Timestamp time);
   void warn(std::string text) { batch_.warnings.push_back(std::move(text)); }
   void report_loss(std::string reason);
-  /// Reports a loss for a table of LogPosition::strayed that matches the pattern again, under this name.
+  /// Reports a loss for a table of LogPosition::stray_shards that matches the pattern again, under this name.
   void report_stray_rows(const std::string& name);
   /// Reports a gap in the log as a loss, and marks the position so that the gap is filled from the rows still in the
   /// table. Throws if those can't be told from rows that were skipped on purpose. `onward` is the place after the gap,
@@ -127,7 +130,7 @@ class LogReader : public ILogReader {
   void recover_from_gap(std::string reason, const std::string& onward = "end");
   /// Throws unless each table's floor separates the missed rows from the skipped ones. `gap` begins the message.
   void require_floors(const std::string& gap, const std::string& onward = "end");
-  /// Sets the table's floor above all rows that it has now; see LogPosition::floors.
+  /// Sets the table's floor above all rows that it has now; see LogPosition::skip_floors.
   void record_floor(const std::string& name);
 
   // The next methods manage the tables of a pattern. log_members.cpp explains "unverified" and "suspended".
@@ -163,6 +166,9 @@ class LogReader : public ILogReader {
   std::string obstacle_;  ///< For LogBatch::obstacle.
 
  private:
+  /// Sets position_ to the caller's position or to the record. The record wins if the caller has none, or if another
+  /// reader has had a turn since and either fed another store or the log keeps the position (PositionKeeper::log).
+  /// Throws if the record names another durable store, unless the operator has given --adopt.
   void choose_position(const std::string& given);
   void require_no_earlier_slot();
   void adapt_to_changed_table();
@@ -184,34 +190,36 @@ class LogReader : public ILogReader {
   void read_table_row();
   [[nodiscard]] LogLag measure_lag();
   bool add_to_batch(LogTable& table, std::span<const Value> values, MappedRow& row, Timestamp written);
+  /// Returns LogEvent::home, which tells apart the events whose numbers are equal keys. It is a hash of the table's
+  /// name, a dot, and a hash of the source and of the table's last reset, so it changes with a TRUNCATE.
   [[nodiscard]] const std::string& key_namespace_of(const LogTable& table);
   void check_zone(LogTable& table, const MappedRow& row, std::optional<Timestamp> committed);
   void recheck_delayed_rows();
   [[nodiscard]] bool read_to_end();
 
   std::optional<TableRead> table_read_;
-  /// The fingerprints of the latest rows from a table read, which the log may repeat. They are sorted when the read
-  /// ends.
+  /// The fingerprints of the latest rows from a table read, which the log may repeat. During the read this is a ring
+  /// buffer, and at its end it is sorted, so that add_row() can search it.
   std::vector<std::uint64_t> table_read_fingerprints_;
   std::uint64_t fingerprint_overwrite_count_{0};
   LogBatch batch_{.is_milestone = true};
   std::vector<std::size_t> delayed_event_indexes_;  ///< The indexes of the delayed events in batch_.
-  std::unordered_set<std::uint64_t>
-      vanished_row_hashes_;                     ///< Hashes of the references whose rows went without a DELETE.
+  /// Hashes of the references whose rows went without a DELETE, so that each is warned of once.
+  std::unordered_set<std::uint64_t> vanished_row_hashes_;
   std::set<std::string> reported_suspensions_;  ///< The suspended tables of which this reader has warned.
   Duration next_table_review_at_{Duration::min()};
   std::string suspension_message_;  ///< The advice about a suspended table, for LogBatch::obstacle.
   std::size_t batch_bytes_{0};
   std::string last_returned_position_;  ///< The position of the last batch.
-  std::pair<std::uint64_t, std::string>
-      key_namespace_cache_;  ///< The cache of key_namespace_of(): a hash of its inputs, and its result.
+  /// The cache of key_namespace_of(): a hash of its inputs, and its result.
+  std::pair<std::uint64_t, std::string> key_namespace_cache_;
   std::string transaction_;
   Timestamp commit_time_{};
   std::uint64_t row_ordinal_{0};  ///< The number of the last row within its transaction.
   Duration server_checked_at_{steady_time()};
   std::optional<Duration> end_queried_at_;  ///< When query_end_of_log() was last called.
   Timestamp server_time_{};                 ///< The server's time that it returned.
-  bool has_unchecked_rows_{false};
+  bool has_unchecked_rows_{false};          ///< Rows were read since the last check_server().
   bool is_streaming_{false};
   bool is_table_read_next_{false};
   bool was_replaced_{false};

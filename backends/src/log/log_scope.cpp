@@ -83,6 +83,8 @@ void LogReader::adapt_to_changed_pattern(const std::string& former) {
   for (const std::string& name : added) record_floor(name);
 }
 
+// Returns a floor above all rows that the table has now. It is 0 for an empty table, and kUnknownFloor if the key can't
+// tell or the table may not be read.
 std::uint64_t LogReader::current_floor_of(const std::string& name) {
   return backends::tolerating({ErrorCode::denied}, [&] { return std::optional(tables_.at(name).next_order_value()); })
       .value_or(kUnknownFloor);
@@ -97,7 +99,7 @@ void LogReader::record_floor(const std::string& name) {
 
 // Each row that is read lowers the floor to itself, since the source may have begun at an earlier place in the log. But
 // a row that was written after the floor was set may sort among the skipped rows, as with ids from two generators. No
-// floor separates the two kinds then, and the table is marked as unordered.
+// floor separates the two kinds then, and the table is added to tables_without_floor.
 void LogReader::lower_floor(const LogTable& table, const MappedRow& row, Timestamp written) {
   const auto floor = position_.skip_floors.find(table.name());
   if (floor == position_.skip_floors.end() || row.order_value >= floor->second) return;
@@ -119,7 +121,9 @@ bool LogReader::needs_table_read() {
                      [&](const std::string& one) { return position_.unread.contains(one); });
 }
 
-// If all keys of a table lie below its floor, its keys may have started again from the beginning during the gap.
+// Throws unless the missed rows of a gap can be told from the skipped ones in each table. That fails if the floor is
+// unknown or does not separate them. It also fails if the table's next key is below its floor, because the keys may
+// then have started again during the gap. An empty table has no skipped rows left, so its floor becomes 0.
 void LogReader::require_floors(const std::string& gap, const std::string& onward) {
   // A position of version 0.2 has no floors. The first row that was read serves as the floor there.
   const bool has_start =
@@ -143,6 +147,7 @@ void LogReader::report_stray_rows(const std::string& name) {
 
 void LogReader::recover_from_gap(std::string reason, const std::string& onward) {
   verify_unseen_tables();
+  // On PostgreSQL, a horizon of transaction ids tells which rows the log has already brought, so no floor is needed.
   const bool is_exact = position_.transaction_id_horizon != 0;
   if (!is_exact) require_floors(reason, onward);
   const auto has_history = [](const auto& floor) { return floor.second != 0; };

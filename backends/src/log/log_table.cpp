@@ -1,6 +1,10 @@
 // Implements LogTable, which describes one table that is followed through a database's log. It resolves which columns
 // give which fields of an event, and builds the SQL that reads the table directly. log_table_row.cpp makes the event of
 // one row.
+//
+// A row in the log has the columns that the table had when it was written. Those are the "bound" columns, columns_,
+// which bind() sets, while facts_ describes the table as it is now. The tables that match a pattern are its shards;
+// name_ is empty if only one table is followed.
 
 #include "log/log_table.hpp"
 
@@ -33,6 +37,7 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   if (!name_.empty()) model_.table = shard.table;
   std::tie(model_, facts_) = backends::resolve_model_and_table(statements_, TableModel(model_));
   key_ = backends::key_of(facts_, model_);
+  // The job queue, and an outbox for which no layout or zone is given, have the zone of Waybill's own tables.
   const bool is_ours =
       backends::is_message_table(model) ||
       (model.table == "biz_outbox_event" && model.layout.empty() && model.time_zone.empty() && !driver.writers_zone);
@@ -42,13 +47,16 @@ LogTable::LogTable(backends::Statements& statements, const TableModel& model, Se
   condition_ = model_.filter.empty() ? "" : driver.dialect->normalized_filter_sql(facts_, model_.filter);
   has_status_ = !backends::RowCopies::are_needed_for(model_);
   if (has_status_) {
+    // condition_ selects the rows that are events: unfinished or without a status, not deleted, and within the filter.
+    // AdoptedTable supplies that SQL (adopted_sql.cpp). The status "failed" is taken out of the mapping first, so a row
+    // that another sender has given up is not sent, unless that status also means "retry".
     TableModel alive = model_;
-    alive.status.failed
-        .clear();  // A row that another sender has given up is not sent, unless that status also means "retry".
+    alive.status.failed.clear();
     condition_ = backends::AdoptedTable(std::move(alive), facts_, std::move(times), *driver.dialect)
                      .render("({live}{or_unset}) AND {not_deleted} AND {filter}");
   }
-  // Waybill's tables have microseconds. The application's own has the times of NOW(), in the server's zone.
+  // Waybill's tables have microseconds. A plain DATETIME shows that the application made this one, whose times then
+  // come from NOW(), in the server's zone.
   if (const Column* created = facts_.column("create_time");
       is_ours && !driver.event_tables_zone && created != nullptr && created->type == "datetime") {
     zone_ = nullptr;
@@ -62,8 +70,8 @@ std::string LogTable::quoted_name() const {
   return (database_.empty() ? "" : dialect.quoted(database_) + ".") + dialect.quoted_table(facts_.name);
 }
 
-// Returns the column for RankedFingerprint::rank. The tables of a pattern may each count their keys separately, so they
-// are ranked by create_time if they have one.
+// Returns the column by which rows are sorted into the ranges of ReadRowsSummary, which should rise with time. The
+// tables of a pattern may each count their keys separately, so they are ranked by create_time if they have one.
 std::string LogTable::rank_column() const {
   if (!model_.order.empty()) return model_.order;
   const bool has_rising_key = key_.size() == 1 && holds_numbers_or_times(*facts_.column(key_[0])) && name_.empty();
@@ -77,7 +85,9 @@ bool LogTable::is_ordered_by_key() const {
          (model_.order.empty() || model_.order == key_[0]);
 }
 
-// Only the key is asked for its highest value. Any other column may lack an index, and would cost a full scan.
+// Returns the highest key plus one, or 0 for an empty table. If the key does not give the order, the query only tests
+// for a row: 'some' is no number, and so gives kUnknownFloor. Another column may lack an index, and would cost a full
+// scan.
 std::uint64_t LogTable::next_order_value() const {
   const backends::Driver& driver = statements_.driver();
   const std::string key = "t." + driver.dialect->quoted(key_[0]);
@@ -89,6 +99,9 @@ std::uint64_t LogTable::next_order_value() const {
   return std::min(detail::parse_number<std::uint64_t>(*last).value_or(kUnknownFloor), kUnknownFloor - 1) + 1;
 }
 
+// Returns the order in which the table's rows are read: by the mapping's `order`, or else by a key that is a number or
+// a time. Failing both, create_time and the server's own order of writing approximate it, with a warning. The key
+// always comes last, to make the order unique.
 LogTable::Order LogTable::order() const {
   const backends::Dialect& dialect = *statements_.driver().dialect;
   const auto term = [&](const std::string& name) {
@@ -198,6 +211,7 @@ void LogTable::bind(std::vector<Column> columns) {
                         : has_rising_ranks() ? rank_column_index_
                                              : kNoColumn;
 
+  // The query evaluates condition_ on a made-up row `t`, whose columns are parameters; see is_event().
   std::string row = "1 AS waybill_one";
   filter_column_indexes_.clear();
   for (const std::string& name : condition_columns()) {

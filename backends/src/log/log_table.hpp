@@ -45,7 +45,8 @@ inline constexpr std::array<std::string_view, 19> kFieldNames{"event_no",
 struct MappedRow {
   LogEvent row{};
   RankedFingerprint ranked_fingerprint{};
-  /// A number that rises within the table, if a column does. It is compared with floors.
+  /// A number that rises within the table, if a column does. It is compared with the table's "floor", below which lie
+  /// the rows that the operator chose to skip (log_scope.cpp).
   std::uint64_t order_value{kUnknownFloor};
   std::optional<Timestamp> due{};
   std::optional<Timestamp> created{};  ///< The row's own create_time, if it has one.
@@ -81,15 +82,13 @@ class LogTable {
     std::string (*typed_parameter_sql)(const Column&);
     bool (*holds_bytes)(const Column&);
     std::string_view current_schema_query;  ///< The query returns the connection's schema.
-    std::string_view
-        tables_like_query;  ///< The query returns SCHEMA.TABLE for the tables whose names are LIKE its parameter.
+    std::string_view tables_like_query;     ///< It returns SCHEMA.TABLE for the names LIKE its parameter.
     bool schemas_are_databases{false};
     bool sorts_nulls_first{false};
     /// A suffix that makes a SELECT wait for rows whose commit is not visible yet.
     std::string_view await_commit_clause{};
-    std::string_view row_security_query{};  ///< The query returns whether the session may not see all rows of a table.
-    std::string_view
-        row_file_expression{};  ///< An SQL expression for RELATION.FILE, the place where the row `t` is stored.
+    std::string_view row_security_query{};   ///< The query returns whether the session may not see all rows of a table.
+    std::string_view row_file_expression{};  ///< SQL for RELATION.FILE, where the row `t` is stored.
     /// If it is set, it returns the order in which the rows were written.
     Order (*order_of_writing)(const LogTable&){nullptr};
     // A row must not change between its comparison and its deletion. Each server sets one of the next two to ensure
@@ -208,8 +207,7 @@ class LogTable {
   bool has_integer_event_no_{false};
   std::vector<std::size_t> filter_column_indexes_;
   std::string condition_query_;  ///< A query that evaluates condition_ for the values of those columns.
-  std::unordered_map<std::string, bool>
-      filter_results_;  ///< The cached results of condition_query_, keyed by its parameters.
+  std::unordered_map<std::string, bool> filter_results_;  ///< The results of condition_query_, by its parameters.
 };
 
 }  // namespace waybill::logs

@@ -26,6 +26,7 @@ std::uint64_t rank_of(std::string_view text) {
   if (text.size() > 4 && text[4] == '-')
     if (const auto written = parse_column_time(text))
       return static_cast<std::uint64_t>(std::max(written->time, Timestamp{}).time_since_epoch().count());
+  // Any other text is read as a number in base 36: its first 12 characters without dashes, which fit into 64 bits.
   std::uint64_t rank = 0;
   for (int digits = 0; digits < 12; ++digits) {
     if (text.starts_with('-')) text.remove_prefix(1);
@@ -60,6 +61,7 @@ class LogTable::Row {
     is_event_no_complete_ = true;
     mapped_.due = event_.next_retry_time = time(field("next_retry_time"));
     fill(field("aggregate_type"), event_.aggregate_type);
+    // This makes a delayed event an aggregate of its own, so that later events do not wait for it.
     if (mapped_.due && field("while_delayed").constant == "pass") event_.aggregate_type += "@" + event_.event_no;
     fill(field("aggregate_id"), event_.aggregate_id);
     fill(field("event_type"), event_.event_type);
@@ -138,6 +140,7 @@ class LogTable::Row {
     return true;
   }
 
+  // Appends the value at the first path that has one. An empty aggregate_id counts as NULL.
   bool append_json_part(const Field& from, std::string& to) const {
     for (const detail::JsonPath& path : from.paths) {
       const Value part = detail::json_at(value_at(*from.column).value_or(""), path);
@@ -159,6 +162,8 @@ class LogTable::Row {
     return has_value;
   }
 
+  // Appends the field's value, or for a required field without one its default: the key for the aggregate_id, "MQ" for
+  // the channel, and otherwise the table's name. A constant's placeholder {event_no} gets the finished number.
   bool append_or_default(const Field& from, std::string& to) {
     if (is_field(from, "event_no") && is_event_no_complete_)
       to += event_.event_no;
@@ -184,6 +189,7 @@ class LogTable::Row {
     return result;
   }
 
+  // Joins the parts of the key with colons. Colons in all parts but the last are escaped.
   std::string key_text() {
     std::string key;
     for (const std::size_t& column : table_.key_column_indexes_) {

@@ -70,8 +70,9 @@ template <class Items, class Item>
   return std::any_of(model.paths.begin(), model.paths.end(), [](const auto& one) { return is_time_field(one.first); });
 }
 
-/// Returns the name under which with_actual_column_names() lists the column that has a field within its JSON. Nothing
-/// then takes that column for the field's own, to write it or to index it.
+/// Returns the key under which with_actual_column_names() lists, in TableModel::columns, a column that has the field
+/// inside its JSON, such as "within topic". Since that is not the field's own name, no code mistakes the column for one
+/// that holds only this field, and writes to it or looks for its index.
 [[nodiscard]] inline std::string json_container_key(std::string_view field) { return "within " + std::string(field); }
 
 [[nodiscard]] inline bool is_integer_field(std::string_view name) {
@@ -94,7 +95,8 @@ template <class Items, class Item>
   return text;
 }
 
-/// Returns whether the SQL has the name as a word, in any letter case.
+/// Returns whether the SQL has the name as a word, in any letter case. An underscore also ends a word, so `id` is found
+/// in `user_id` too.
 [[nodiscard]] inline bool sql_mentions_name(std::string sql, std::string name) {
   const auto lower = [](unsigned char c) { return static_cast<char>(std::tolower(c)); };
   for (std::string* text : {&sql, &name}) std::transform(text->begin(), text->end(), text->begin(), lower);

@@ -1,6 +1,10 @@
 // Implements RowCopies, which serves an application's existing table that has no status column. A trigger copies each
 // new row to a second table, the table of copies, and Waybill delivers from that one. This file describes the copies
 // and checks the trigger; adopted_copies_init.cpp creates both.
+//
+// The SQL is in copies.sql, and render() fills its placeholders. There `t` is the application's table (the "original")
+// and `c` is the table of copies. Besides the key and the mapped columns, a copy has columns of Waybill's: waybill_id,
+// waybill_status (0 pending, 2 succeeded, 3 failed, 4 cancelled), waybill_created and waybill_changed.
 
 #include "common/adopted/adopted_copies.hpp"
 
@@ -31,6 +35,11 @@ RowCopies::RowCopies(Statements& statements, TableModel model, TableFacts origin
   triggers_sql_ = render("copy_triggers");
 }
 
+// Builds the fragments for copies.sql. {copied} lists the copied columns, and {copied_values} converts the values of
+// `t` for them. Three fragments are join conditions:
+// - {copy_of} finds the copy of a given row, and can use the index of the copies.
+// - {original_of} finds the row of a given copy, and can use the index of the original.
+// - {newer_copy} finds other copies, under the alias `newer`, with the same key as `c`.
 void RowCopies::build_sql_fragments() {
   facts_ = read_facts(statements_, table_);
   for (Column& copy : facts_.columns)
@@ -48,6 +57,7 @@ void RowCopies::build_sql_fragments() {
     const Column copy = copy_column_named(name);
     definitions += dialect_.quoted(name) + " " + desired_copy_column(original).definition + ",\n    ";
     values.push_back(dialect_.as_copy_column_value(dialect_.in_row(original), copy));
+    // The key's columns come first, and only they go into the joins and the index.
     if (values.size() > key_.size()) continue;
     links.push_back("c." + dialect_.quoted(name) + " = " + values.back());
     back_links.push_back(dialect_.matches_copy_condition(original, copy));
@@ -55,7 +65,8 @@ void RowCopies::build_sql_fragments() {
   }
   const auto number = model_.columns.find("event_no");
   const bool finds_number = number != model_.columns.end() && number->second != key_.front();
-  // A row with the key of a copy and another event number is a new event.
+  // A row with the key of a copy but another event number is a new event, so the joins compare the number too. If
+  // either number is NULL, the key alone decides.
   if (finds_number) {
     const std::string theirs = dialect_.in_row(*original_.column(number->second));
     links.push_back("COALESCE(c." + dialect_.quoted(number->second) + " = " +
@@ -87,13 +98,16 @@ void RowCopies::build_sql_fragments() {
   build_trigger_fragments();
 }
 
+// Builds {copying}, the INSERT that the trigger runs, and {trigger}, its name. The name ends in a hash of the INSERT,
+// so a trigger that was made for other columns or another filter is recognised by its name alone.
 void RowCopies::build_trigger_fragments() {
   const char* const statement = model_.filter.empty() ? "copy_new_row" : "copy_new_row_if";
   Names names{{"copied_values", join_formatted_columns(copied_columns_, "t.{name}")},
               {"new_values", join_formatted_columns(copied_columns_, "NEW.{name}")},
               {"is_new", join_formatted_columns(key_, "t.{name} = NEW.{name}", " AND ")}};
   sql_fragments_["trigger"] = table_ + "_" + short_hash_of(render(statement, names));
-  // A trigger that read its row from the table would fail every INSERT once the table has another name.
+  // A trigger that read its row from the table would fail every INSERT once the table has another name. So the row is
+  // built from NEW instead, with all the columns that the copy and the filter need.
   if (!dialect_.traits().triggers_follow_renames) {
     std::vector<std::string> needed = copied_columns_;
     for (const Column& column : original_.columns)
@@ -108,12 +122,14 @@ void RowCopies::build_trigger_fragments() {
   sql_fragments_["cure"] = kCopyFailedMessage;
 }
 
-// The result is empty if the dialect has no such text.
+// Returns the dialect's query `name` with the fragments filled in, or an empty text if the dialect has no such query.
+// An entry of `more` overrides the fragment of the same name.
 std::string RowCopies::render(std::string_view name, Names more) const {
   more.insert(sql_fragments_.begin(), sql_fragments_.end());
   return replaced(statements_.driver().text(name), more);
 }
 
+// Repeats `form` for each column, with its quoted name in place of {name}, as in `t."a" DESC, t."b" DESC`.
 std::string RowCopies::join_formatted_columns(const std::vector<std::string>& names, const char* form,
                                               const char* separator) const {
   std::vector<std::string> parts;
@@ -122,6 +138,7 @@ std::string RowCopies::join_formatted_columns(const std::vector<std::string>& na
   return list_of(parts, separator);
 }
 
+// Returns whether Waybill's SQL calculates with the column, as a time or a count, so that its copy can't be a text.
 bool RowCopies::is_used_in_calculations(const Column& original) const {
   return std::any_of(model_.columns.begin(), model_.columns.end(), [&](const auto& one) {
     const auto& [field, name] = one;
@@ -134,8 +151,8 @@ RowCopies::Column RowCopies::copy_column_named(const std::string& name) const {
   return there != nullptr ? *there : desired_copy_column(*original_.column(name));
 }
 
-// Earlier releases gave a copy the type of its original. Changing that rewrites the table while writers wait, so it
-// stays for as long as it serves.
+// Returns whether the column's copy may refuse values that the original accepts. A copy whose type merely differs from
+// the one that it would get today is fine, since changing the type rewrites the table while writers wait.
 bool RowCopies::is_copy_column_too_narrow(const Column& original) const {
   const Column* copy = facts_.column(original.name);
   if (copy == nullptr || !dialect_.traits().enforces_types) return false;
@@ -151,6 +168,9 @@ bool RowCopies::is_copy_column_too_narrow(const Column& original) const {
   return !takes_any_bytes && !has_type_of(dialect_.copy_column_for(original, true));
 }
 
+// Returns the mapping under which the table of copies is delivered from like any table with a status. It keeps the
+// user's columns, and adds Waybill's for the id, the status and the times. The key, the order and the filter are
+// dropped, because they were applied when the rows were copied.
 TableModel RowCopies::model() const {
   TableModel model = model_;
   const bool has_times = std::any_of(kTimeColumns.begin(), kTimeColumns.end(),
@@ -160,6 +180,7 @@ TableModel RowCopies::model() const {
   model.columns.emplace("update_time", "waybill_changed");
   model.columns["id"] = "waybill_id";
   model.columns["publish_status"] = "waybill_status";
+  // The lists are: pending, in progress, retrying, succeeded, failed and cancelled.
   model.status = {{"0"}, {}, {}, {"2"}, {"3"}, {"4"}, false};
   model.key.clear();
   model.order.clear();
@@ -172,6 +193,7 @@ std::string RowCopies::copy_all_rows_sql(bool as_delivered) const {
 }
 
 std::vector<RowCopies::Trigger> RowCopies::triggers() {
+  // The query's columns are the members of Trigger. Only names of the form TABLE_HASH that {trigger} has are kept.
   std::vector<Trigger> found = rows_of(statements_.get(triggers_sql_).add(original_.name), [](const Statement& row) {
     return Trigger{std::string(row.text(0)), row.integer(1) != 0, row.integer(2) != 0};
   });
@@ -237,6 +259,8 @@ void RowCopies::copy_rows_unless_triggered() {
   statements_.get(catch_up_sql_).run();
 }
 
+// Locks the originals of these copies without waiting, and returns the copies whose originals another transaction
+// holds. Those are the ones that a plain SELECT finds and one with SKIP LOCKED does not.
 std::set<std::int64_t> RowCopies::try_lock_originals(std::span<const std::int64_t> ids) {
   std::set<std::int64_t> locked;
   if (statements_.driver().text("copy_with_original").empty()) return locked;  // The database has no row locks.

@@ -41,7 +41,8 @@ class RowCopies {
   void create(bool is_first, const LogSink& log);
   /// Returns the statements that do what create() does in a database without the table and the trigger.
   [[nodiscard]] std::vector<std::string> script() const;
-  /// Return the name and the text of the note that records which field each copied column serves.
+  /// Return the name and the text of the metadata entry ("note") that records which copied column serves each field.
+  /// The next `init` compares it with the mapping to find fields that have moved to another column.
   [[nodiscard]] std::string field_map_entry_name() const;
   [[nodiscard]] std::string field_map_entry_text() const;
   /// Throws StorageError `schema` when the trigger was made for another mapping or filter.
@@ -49,7 +50,8 @@ class RowCopies {
   /// Returns whether the user's table has a trigger for this table of copies, of whatever mapping.
   [[nodiscard]] bool has_any_trigger() { return !triggers().empty(); }
 
-  /// Tells whether new rows get their copies, judged by the `among` rows with the highest keys.
+  /// Reports whether the trigger runs and the copies' columns are wide enough, and whether any of the `among` rows with
+  /// the highest keys lacks a copy.
   [[nodiscard]] Finding finding(std::int64_t among);
   /// Copies new rows unless the trigger exists. Call it in a transaction, on one connection at a time.
   void copy_rows_unless_triggered();
@@ -62,8 +64,8 @@ class RowCopies {
   using Column = TableFacts::Column;
   struct Trigger {
     std::string name;
-    bool is_enabled{false};  ///< The trigger is enabled for those who write the table.
-    bool is_up_to_date{false};
+    bool is_enabled{false};     ///< The trigger is enabled for those who write the table.
+    bool is_up_to_date{false};  ///< If not, `init` replaces the trigger's function (PostgreSQL).
   };
 
   /// Reads the table of copies, and derives the parts of the SQL from both tables.
@@ -98,7 +100,8 @@ class RowCopies {
   [[nodiscard]] std::map<std::string, std::string> columns_by_field() const;
   [[nodiscard]] std::vector<std::string> lacking_columns() const;
   [[nodiscard]] bool has_unfinished_values(const std::string& column);
-  /// Both throw StorageError `schema` if unfinished events could lose their values.
+  /// Return the fields whose column has changed since the last `init`: the first by the note, and the second by a guess
+  /// where there is none. Both throw StorageError `schema` if unfinished events could lose their values.
   [[nodiscard]] std::vector<MovedField> moved_fields();
   [[nodiscard]] std::vector<MovedField> infer_moved_fields();
   /// Returns the columns that it has added or renamed.

@@ -1,5 +1,9 @@
 // What `waybill init` does for an existing table without a status column. It creates a second table (the table of
 // copies) and a trigger that copies each new row there, and fits both to the application's table after a migration.
+//
+// In the SQL, which is mostly in copies.sql, waybill_status is the status of a copy: 0 (pending) and 3 (failed) are the
+// unfinished ones. The original row of such a copy may be gone, so no change of the mapping may lose its values. For
+// that, a metadata entry (a "note") records which column served each field at the last `init`.
 
 #include "common/adopted/adopted_copies.hpp"
 #include "waybill/detail/notes.hpp"
@@ -27,6 +31,9 @@ void RowCopies::execute(const std::string& sql, const std::string& doing) {
   if (!sql.empty()) statements_.driver().execute(sql, doing);
 }
 
+// Creates or alters the table of copies, copies the rows that have no copy, and renews the trigger. If the trigger is
+// new, a second pass copies the rows that were inserted before it existed. Last, unfinished copies get their values for
+// new or changed columns: from their original rows, or failing that from the field's former column.
 void RowCopies::create(bool is_first, const LogSink& log) {
   std::vector<std::string> changed;
   std::vector<MovedField> moves;
@@ -59,6 +66,7 @@ std::string RowCopies::field_map_entry_name() const {
   return statements_.driver().kept_name(notes::named(notes::kCopiedFields, table_));
 }
 
+// Returns what the note records. The parts of the key count as the fields "key 1", "key 2" and so on.
 std::map<std::string, std::string> RowCopies::columns_by_field() const {
   const std::string prefix = json_container_key("");
   std::map<std::string, std::string> columns;
@@ -86,7 +94,8 @@ bool RowCopies::has_unfinished_values(const std::string& column) {
   return first_integer(*statements_.driver().prepare(select)).has_value();
 }
 
-// The originals of unfinished copies may be gone, so a field must keep its values when its column changes.
+// Compares the note, which has a line `FIELD<tab>COLUMN` for each field, with the present mapping, and returns the
+// fields that have another column now.
 std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
   const std::optional<std::string> note = notes::kCopiedFields.with_name(field_map_entry_name()).find(statements_);
   if (!note) return infer_moved_fields();
@@ -99,7 +108,8 @@ std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
     if (field != now.end() && from != nullptr && from != facts_.column(field->second))
       moves.push_back({from->name, field->second});
   }
-  // The copy of a name that has passed to another column holds the values of the former one.
+  // Refuse a chain of renames, such as `b` to `c` and then `a` to `b`. The copies' column `b` still has the values of
+  // the former `b`, which unfinished events would deliver as those of `a`.
   for (const MovedField& move : moves) {
     const Column* taken = facts_.column(move.to);
     const auto leaves_it = [&](const MovedField& other) { return facts_.column(other.from) == taken; };
@@ -113,8 +123,9 @@ std::vector<RowCopies::MovedField> RowCopies::moved_fields() {
   return moves;
 }
 
-// Earlier releases kept no record. There a rename shows as a column that the user's table has lost, beside one that
-// the copies lack. Both lists are in the order of the mapping's fields.
+// Guesses the renames for a table of copies without the note. A rename shows as a column that the application's table
+// has lost, beside one that the copies lack. Both lists are in the order of the mapping's fields, so if they are
+// equally long, they are paired by position.
 std::vector<RowCopies::MovedField> RowCopies::infer_moved_fields() {
   const std::vector<std::string> lacking = lacking_columns();
   std::vector<std::string> lost;
@@ -177,7 +188,8 @@ std::vector<std::string> RowCopies::widen_columns(const LogSink& log) {
     const std::string column = dialect_.quoted(name);
     const std::string doing = "change the type of a column of " + table_;
     const Column wanted = desired_copy_column(*original_.column(name));
-    // No time converts to a count of unknown unit, nor back. Those values are read again from the originals.
+    // A time can't be converted to a number whose unit is unknown, nor back, although it can become a text. So the
+    // values are cleared, and create() reads those of unfinished copies again from the originals.
     if (holds_times(wanted) != holds_times(copy_column_named(name)) &&
         wanted.type != dialect_.copy_column_for({}, false).type)
       execute("UPDATE " + table_ + " SET " + column + " = NULL", doing);

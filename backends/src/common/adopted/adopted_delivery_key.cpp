@@ -14,6 +14,9 @@ struct KeyColumnPair {
   TableFacts::Column delivery_column;
 };
 
+/// Returns the key's columns whose type or collation differs in the delivery table. That table keeps the key in the
+/// columns source_key, source_key_2 and so on, or in none of them if the key is the event id. Throws if their number
+/// does not fit the key, which no ALTER can repair.
 std::vector<KeyColumnPair> mismatched_key_columns(Statements& statements, const AdoptedTable& table) {
   const TableModel& model = table.model();
   if (is_message_table(model)) return {};

@@ -1,5 +1,9 @@
 // Builds the SQL for those fields of an event that are not simply a column of the application's existing (adopted)
 // table: parts of JSON, the payload and the headers.
+//
+// The payload and the headers are selected as "raw values" (raw_value.hpp), which C++ code later turns into JSON. A raw
+// value is one string: a prefix, then "items" that carry the mapping's settings (the JSON path, the content type and
+// single headers), then the column's unchanged value. An item is a letter, a text in hexadecimal and a comma.
 
 #include "common/adopted/adopted_fields.hpp"
 
@@ -16,7 +20,8 @@ std::string constant_raw_item(RawItemTag item, std::string_view text) {
   return static_cast<char>(item) + hex_digits_of(text) + ",";
 }
 
-/// Returns SQL for an item of that text, after the fixed items in `front`. A NULL leaves out all of them.
+/// Returns SQL for an item whose value is the SQL expression `text`, preceded by the constant items in `front`. If the
+/// expression is NULL, the result is an empty text, so `front` is left out too.
 std::string computed_raw_item_sql(const Dialect& dialect, const std::string& front, RawItemTag item,
                                   const std::string& text) {
   const std::string begun = dialect.concat_sql("'" + front + static_cast<char>(item) + "'", dialect.hex_of(text));
@@ -25,6 +30,8 @@ std::string computed_raw_item_sql(const Dialect& dialect, const std::string& fro
 
 }  // namespace
 
+// Gives each field that lies within a JSON column a pseudo-column, whose SQL extracts the value at the first of the
+// field's paths that has one. Other code can then treat the field as if it had a column of its own.
 void AdoptedTable::resolve_json_path_fields() {
   for (const auto& [field, text] : model_.paths) {
     if (!maps_field(json_container_key(field))) continue;
@@ -48,7 +55,8 @@ std::string AdoptedTable::mapped_constant(std::string_view name) const {
   return found == model_.constants.end() ? std::string{} : found->second;
 }
 
-// A due time within JSON is never rewritten, and a failed row that still had one would count as waiting for a retry.
+// Returns SQL for a time that lies within JSON. A due time there counts only while the row is pending: Waybill never
+// rewrites the JSON, and a failed row that still had a due time would seem to wait for a retry.
 std::string AdoptedTable::json_time_sql(std::string_view name) const {
   std::string time = times_->read_text(in_row(*source_column_of(name)));
   if (name != "next_retry_time") return time;
@@ -72,6 +80,7 @@ std::string AdoptedTable::header_items_sql() const {
   };
   for (const std::string& field : header_fields(model_))
     add(field.substr(detail::kHeaderField.size()), source_field_sql(field));
+  // With key_type = "column", one more header says that the aggregate_id was a number in its column.
   if (mapped_constant(detail::kKeyTypeField) == "column" && maps_field("aggregate_id")) {
     const Column& key = mapped("aggregate_id");
     const std::string is_integer =
@@ -81,6 +90,8 @@ std::string AdoptedTable::header_items_sql() const {
   return items;
 }
 
+// Returns SQL for the raw value of event_payload or event_headers, or an empty text if the field has no column,
+// constant or item. The headers need the content type too, since some types are passed on in a header.
 std::string AdoptedTable::raw_value_sql(std::string_view name) const {
   const bool is_payload = name == "event_payload";
   const auto path = model_.paths.find(std::string(name));
@@ -92,19 +103,21 @@ std::string AdoptedTable::raw_value_sql(std::string_view name) const {
   for (const std::string& items : {type, headers})
     if (!items.empty()) front = dialect_->concat_sql(front, items);
   if (maps_field(name)) return dialect_->as_tagged_raw_value(front, mapped(name));
-  // A constant may have braces, which an SQL text can't hold.
+  // The constant is written in hexadecimal, because braces in it would be taken for placeholders.
   if (const std::string constant = mapped_constant(name); !constant.empty())
     return dialect_->concat_sql(dialect_->concat_sql(front, tag_sql_literal(RawValueTag::text)),
                                 dialect_->as_comparable_text(dialect_->text_from_hex(hex_digits_of(constant))));
   return type.empty() && headers.empty() ? "" : dialect_->concat_sql(front, tag_sql_literal(RawValueTag::null));
 }
 
+// Returns whether later events of an aggregate may overtake one that was inserted with a due time.
 bool AdoptedTable::delayed_events_skip_order() const {
   return mapped_constant(detail::kWhileDelayedField) == "pass" && source_column_of("next_retry_time") != nullptr;
 }
 
-/// Returns SQL for the aggregate_type of a row that is not registered. A delayed event gets one of its own, so that
-/// nothing waits for it and its aggregate_id still is its key at a broker.
+/// Returns SQL for the aggregate_type of a row that is not in the delivery table yet, if delayed_events_skip_order(). A
+/// delayed event gets `TYPE@EVENT_NO`. That makes it an aggregate of its own, for which no other event waits, and
+/// leaves its aggregate_id unchanged as its key at a broker.
 std::string AdoptedTable::ordering_aggregate_type_sql() const {
   const std::string is_delayed = status_in_condition({&model_.status.pending}) + " AND " +
                                  source_field_sql("retry_count") + " = 0 AND " + source_field_sql("next_retry_time") +

@@ -1,5 +1,9 @@
 // Decides which delivery table keeps the state of an existing table's rows when relays select those rows with different
 // SQL filters. The known filters of a table are kept in a metadata entry (a "note").
+//
+// Filters that select different rows, such as one for each tenant, each need a delivery table of their own and a
+// "scope": the name under which pauses, partitions and subscriptions are kept. But a filter that was merely edited must
+// keep both. `init` takes a new filter for an edit of a known one if some row satisfies the two of them.
 
 #include "common/adopted/adopted_filters.hpp"
 
@@ -11,7 +15,8 @@
 namespace waybill::backends {
 namespace {
 
-// Braces can separate the entries, because no name and no filter contains one.
+// The note has `NAMED{DELIVERY_TABLE{SCOPE{FILTER}` for each KnownFilter. Braces can be the separators, because no name
+// and no filter contains one.
 constexpr const char* kFilterSeparator = "}";
 constexpr const char* kFieldSeparator = "{";
 
@@ -40,6 +45,7 @@ KnownFilters known_filters(Statements& statements, const TableModel& model) {
   return parse_known_filters(known_filters_entry(statements.driver(), model).read(statements));
 }
 
+/// Returns the newest filter that asked for the model's delivery table and satisfies `fits`, or nullptr.
 template <class Fits>
 const KnownFilter* first_filter(const KnownFilters& filters, const TableModel& model, Fits fits) {
   const auto found = std::find_if(filters.begin(), filters.end(), [&](const KnownFilter& one) {
@@ -64,6 +70,7 @@ bool have_a_row_in_common(Statements& statements, const TableFacts& facts, const
 
 }  // namespace
 
+// A filter that `init` has not seen uses the state of the filter that has the delivery table which the model names.
 FilterStateLocation state_location_of_filter(Statements& statements, const TableModel& model) {
   const KnownFilters filters = known_filters(statements, model);
   const KnownFilter* own =
@@ -94,6 +101,12 @@ std::vector<std::string> delivery_tables_of_filters(Statements& statements, cons
   return tables;
 }
 
+// Decides for `init` where the state of a filter goes. A known filter keeps its state. For a new one there are these
+// cases:
+// - It shares a row with a known filter, and continues with that one's state.
+// - Other filters have asked for the same delivery table. It gets a table and a scope of its own.
+// - Its delivery table is new, but another one already serves the application's table. It gets a scope of its own.
+// - Otherwise it gets the state that state_location_of_filter() returns.
 FilterStateLocation assign_state_to_filter(Statements& statements, const TableModel& model, const TableFacts& facts) {
   const bool has_notes = has_table(statements, "waybill_note");
   FilterStateLocation state =

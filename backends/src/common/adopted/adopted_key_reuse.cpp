@@ -1,5 +1,10 @@
 // Implements KeyReuseDetector, which keeps event numbers unique where they are made of an existing table's keys and the
 // database gives a deleted row's key to a new row. It records the ranges of reused keys in a metadata entry (a "note").
+//
+// A database reuses a key only when all rows with higher keys are gone. So another note remembers the key and a
+// fingerprint of the highest row that was "registered", that is, entered in Waybill's delivery table. If that row is
+// gone or has changed, and an unregistered row has a key that was used before, the used keys from there on get a new
+// "generation": a time in milliseconds, which goes into their event numbers as `TABLE:KEY@GENERATION`.
 
 #include "common/adopted/adopted_key_reuse.hpp"
 
@@ -52,6 +57,8 @@ void KeyReuseDetector::start(Statements& statements, const AdoptedTable& table) 
   if (table.is_numbered_by_key()) key_state_entry(table.model()).add(statements, SavedKeyState::of(table).text());
 }
 
+// Any key above the highest restored one may have been used since the backup, so in each table that has a note, all
+// those keys get a new generation.
 void KeyReuseDetector::after_restore(Statements& statements, Timestamp now) {
   const auto read = [](const Statement& row) {
     return std::pair(std::string(row.text(0)), SavedKeyState::parse(row.text(1)));
@@ -68,6 +75,9 @@ void KeyReuseDetector::after_restore(Statements& statements, Timestamp now) {
   }
 }
 
+// Gives the keys from `first` to the highest used one a generation above all earlier ones. The note has three numbers
+// for each range, newest range first: its first key, its last key and its generation. They have a fixed width, so that
+// SQL can read them with SUBSTR. Ranges that the new one covers are dropped, and so are the oldest beyond the limit.
 void KeyReuseDetector::add_range(Statements& statements, const SavedKeyState& note, std::int64_t first, Timestamp now) {
   constexpr std::size_t kWidth = 3 * kFieldWidth;
   const auto ranges = notes::kGenerations.with_name(note.key_ranges_entry_name);
@@ -106,7 +116,9 @@ bool KeyReuseDetector::detect_reused_keys(Timestamp now) {
   return first.has_value();
 }
 
-// An unknown row below a known one was committed late, or was set to pending again.
+// Returns the lowest reused key, or nullopt. A row is "unknown" if it is neither finished nor registered, and "known"
+// otherwise. Only an unknown row above all known ones counts: one below a known row was merely committed late, or was
+// set to pending again.
 std::optional<std::int64_t> KeyReuseDetector::first_reused_key() {
   const auto unknown_behind = [&](std::int64_t key) {
     return first_integer(statement_by_name_("adopted_unknown_key").add(key, saved_state_.highest_used_key));

@@ -1,5 +1,12 @@
 // Identifies the rows of an adopted table: their keys, their event numbers, and the fingerprint that tells a row from
 // an earlier one with the same key.
+//
+// An adopted table is an application's existing table, `t` in the SQL. Waybill keeps the delivery state of its rows in
+// a delivery table, `d`. If the key is one integer that also gives the order (key_is_id_), `d.id` is that key.
+// Otherwise `d` assigns the ids, and keeps the key in the columns source_key, source_key_2 and so on.
+//
+// For a table without a status, `t` is a table of copies that a trigger fills (adopted_copies.hpp). Then key_ is the id
+// of a copy, and user_visible_key_ is the key of the application's row. Otherwise the two are equal.
 
 #include <algorithm>
 
@@ -39,6 +46,9 @@ bool can_serve_as_range_bound(const TableFacts::Column& column) {
 
 }  // namespace
 
+// The key is the first of these: the columns that the mapping names as `key` or `id`, an auto-increment column of the
+// primary key, and the whole primary key. Columns that are not unique and NOT NULL are refused, unless they are part of
+// the primary key, which is then used instead.
 Columns key_of(const TableFacts& facts, const TableModel& model) {
   const Columns& primary = facts.primary_key;
   Columns key = model.key;
@@ -75,7 +85,8 @@ std::string AdoptedTable::key_text_sql() const {
   return text;
 }
 
-// TableTexts::render() would replace the name of waybill's own table, so that one is written in two parts.
+// TableTexts::render() replaces `biz_outbox_event` wherever it occurs, even in a literal. So a name that contains it is
+// written as two literals that SQL joins.
 std::string AdoptedTable::table_name_literal_sql(const std::string& suffix) const {
   const std::string text = model_.table + suffix;
   const std::size_t at = text.find("biz_outbox_event");
@@ -83,10 +94,13 @@ std::string AdoptedTable::table_name_literal_sql(const std::string& suffix) cons
   return "(" + dialect_->concat_sql("'" + text.substr(0, at + 1) + "'", "'" + text.substr(at + 1) + "'") + ")";
 }
 
+// Returns SQL for the event number of a row that has none of its own: `TABLE:KEY`, with a suffix that begins with `@`
+// if an integer key may have been used before.
 std::string AdoptedTable::event_no_from_key_sql() const {
   std::string number = dialect_->concat_sql(table_name_literal_sql(":"), key_text_sql());
   if (!is_numbered_by_key_) return number;
-  // The user's table may reuse a key at any time, but the table of its copies never does.
+  // The application's table may reuse a key at any time, but the table of copies never reuses an id. So the copy's id
+  // is appended, unless it equals the key.
   if (user_visible_key_ != key_) {
     const std::string id = dialect_->text_of(in_row(first_key()));
     number = dialect_->concat_sql(number, "CASE WHEN " + dialect_->text_of(in_row(*column(user_visible_key_.front()))) +
@@ -95,7 +109,9 @@ std::string AdoptedTable::event_no_from_key_sql() const {
   return dialect_->concat_sql(number, generation_suffix_sql());
 }
 
-/// Returns SQL for the suffix of an event number (see KeyReuseDetector). The statement must join {generations}.
+/// Returns SQL for `@GENERATION` if the key lies in a range of reused keys, and otherwise for an empty text. The
+/// statement must join {generations}, which supplies KeyReuseDetector's note as the column waybill_generations. That
+/// has three numbers of fixed width for each range: its first key, its last key and its generation.
 std::string AdoptedTable::generation_suffix_sql() const {
   const auto field = [](std::size_t range, std::size_t place) {
     return "SUBSTR(waybill_generations, " + std::to_string(1 + (3 * range + place) * KeyReuseDetector::kFieldWidth) +
@@ -114,14 +130,15 @@ bool AdoptedTable::has_separate_event_no_column() const {
   return maps_field("event_no") && key_ != Columns{mapped("event_no").name};
 }
 
-/// Rows are compared by event number, unless that is made of the key. They also need a fingerprint where an UPDATE
-/// can't read the number as text.
+/// Returns whether it takes a fingerprint to tell a row from an earlier one with the same key. The event number does
+/// that instead if it has a column other than the key, and an UPDATE can read that column as text.
 bool AdoptedTable::needs_row_fingerprint() const {
   return !has_separate_event_no_column() || !dialect_->can_read_text_in_update(mapped("event_no"));
 }
 
 /// Returns SQL for a text that changes when another row takes over the key, and the prefix of that text, which
-/// identifies the columns that went into it.
+/// identifies the columns that went into it. Columns that Waybill or the server updates are left out. The delivery
+/// table keeps the fingerprint in its column `remark`.
 std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
   Columns names;
   const auto add = [&](const std::string& name) {
@@ -134,7 +151,8 @@ std::pair<std::string, std::string> AdoptedTable::fingerprint() const {
   } else {
     if (maps_field("create_time")) add(mapped("create_time").name);
     if (!model_.order.empty()) add(model_.order);
-    // A changed row passes for a new one. Where that would move it behind later rows, its content must not count.
+    // A pending row whose fingerprint changes is taken for a new event. If the delivery table assigns the ids, that
+    // would move an edited row behind later ones, so there the content counts only if nothing else is available.
     if (key_is_id_ || names.empty())
       for (const std::string_view name : {"aggregate_type", "aggregate_id", "event_type", "event_payload"})
         if (maps_field(name)) add(mapped(name).name);
@@ -166,6 +184,8 @@ std::string AdoptedTable::same_row_condition() const {
   return is_old + "COALESCE(d.remark, '') NOT LIKE '" + front + "%' OR d.remark = " + text + ")";
 }
 
+// Builds the fragments with which a purge walks the table by ranges of keys: {key_order} lists the key's columns in the
+// order of their index, and {key_bound} selects their values in a form that can be bound as a range's end.
 void AdoptedTable::build_key_range_fragments() {
   const TableFacts::Index* index = key_.size() == 1 ? nullptr : index_of_key(facts_, key_);
   Columns in_table, values;
@@ -180,6 +200,15 @@ void AdoptedTable::build_key_range_fragments() {
   if (has_bounds) range_key_columns_ = std::move(in_table);
 }
 
+// Builds the fragments that have to do with the key:
+// - {keys} lists its columns in `t`, and {key} is the first. {key_name} has them without the alias.
+// - {key_text} selects them so that they can be bound to {key_is}, which is `a = ? AND b = ?`. {shown_key} is the key
+//   as a text for users, and {has_key} is the condition that it is valid.
+// - {key_column} lists the columns of `d` that keep the key, and {kept_key} the values that go there. {key_definition}
+//   and {key_constraint} declare those columns.
+// - {link} joins `t` and `d`. {lookup} does the same in a statement that gives the delivery table no alias.
+// - {up_to} is an upper bound on the key with one parameter, or is empty unless the key is the id.
+// - {same} is same_row_condition(), and {generations} is the join that generation_suffix_sql() needs.
 void AdoptedTable::build_key_fragments() {
   Columns names, in_table, beside, links, lookups, places, texts;
   for (const std::string& name : key_) {
@@ -206,7 +235,8 @@ void AdoptedTable::build_key_fragments() {
   sql_fragments_["key_text"] = list_of(texts);
   build_key_range_fragments();
   sql_fragments_["key_name"] = key_.size() == 1 ? names.front() : "(" + list_of(names) + ")";
-  // Where ids are unsigned, a negative key is kept as its 64 bits. Both forms of the join let both indexes work.
+  // Where the ids of `d` are unsigned, a negative key is stored as the same 64 bits, which `| 0` yields. {link} then
+  // compares in both directions, so that the database can use the index of either table.
   const bool recast = dialect_->traits().unsigned_ids && has_signed_ids();
   const std::string as_signed = " AS " + std::string(dialect_->traits().integer_type) + ")";
   sql_fragments_["kept_key"] = recast ? render("({key} | 0)") : list_of(in_table);

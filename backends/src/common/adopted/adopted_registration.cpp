@@ -4,6 +4,10 @@
 // gets a row in Waybill's delivery table, which holds that state. A full search for unregistered rows reads all pending
 // rows, so it is paced. Between full searches, a table whose key is the event id is searched only above the highest
 // known key.
+//
+// The statements named adopted_… are in adopted.sql. The "highest known key" is highest_registered_key_. A delivery row
+// is "replaced" if its key now belongs to another row, or if its row was set to pending again after its success. It is
+// deleted then, so that the row is registered as a new event.
 
 #include <limits>
 
@@ -20,13 +24,16 @@ namespace {
 
 constexpr std::size_t kMinRegistrationChunk = 1000;
 constexpr std::size_t kMaxRegistrationChunk = 10000;
-constexpr std::chrono::seconds kDeliveredRowRetention{
-    5};  ///< A lost COMMIT may be looked up, or a hint followed, for so long.
+/// A delivered event keeps its delivery row this long, so that a relay can still look up the outcome of a COMMIT whose
+/// answer was lost, or find the next event of its aggregate.
+constexpr std::chrono::seconds kDeliveredRowRetention{5};
 constexpr std::size_t kMaxRowsPerCleanup = 5000;
 
 }  // namespace
 
-// Registers new rows before a claim. Returns true if unregistered rows may remain.
+// Registers new rows before a claim, by a full search if one is due or a backlog is left, and otherwise by a search
+// above the highest known key. Returns true if unregistered rows may remain. If another connection is registering rows,
+// it waits for that only if `waits` is set.
 bool AdoptedStore::register_before_claim(const ClaimRequest& request, bool waits) {
   was_registration_locked_ = false;
   const bool is_resting = !full_scan_pacer_.is_due();
@@ -35,9 +42,10 @@ bool AdoptedStore::register_before_claim(const ClaimRequest& request, bool waits
   if (!is_backlog_registered_ || !is_resting) return lock_registration(waits) && scan_all_and_register(request);
   if (!table_.key_is_id()) return false;
   const std::int64_t newest = newest_key();
-  // A key of 2^63 or more is negative here.
+  // An unsigned key of 2^63 or more is negative here, so a change of sign counts as a new key too.
   if ((newest <= highest_registered_key_ && (newest < 0) == (highest_registered_key_ < 0)) || !lock_registration(waits))
     return false;
+  // A row with a lower key that was committed late may have to go before the new one, and only a full search finds it.
   if (request.ordering == Ordering::aggregate) return scan_all_and_register(request);
   is_backlog_registered_ = register_rows(request.lease, registration_chunk_rows_,
                                          {.after_key = highest_registered_key_}) < registration_chunk_rows_;
@@ -45,8 +53,9 @@ bool AdoptedStore::register_before_claim(const ClaimRequest& request, bool waits
   return !is_backlog_registered_;
 }
 
-// The caller pauses by itself, and after a full search it may wait for the next commit. So only a search that continues
-// a backlog may skip the check for replaced rows.
+// Registers rows without claiming them, and returns true if it should be called again. The caller paces itself, so this
+// always does a full search. After a result of false the caller may sleep until the next commit. So the check for
+// replaced rows may be put off only while a backlog is being registered, and the result is then true.
 bool AdoptedStore::discover(bool waits) {
   if (waits || is_backlog_registered_) replaced_row_check_pacer_.make_due();
   const bool compares = replaced_row_check_pacer_.is_due();
@@ -58,8 +67,9 @@ bool AdoptedStore::discover(bool waits) {
   return more;
 }
 
-// Only one connection at a time may register rows where the delivery table assigns the ids (they must follow the order
-// of the rows), where notes track the keys, or where rows are copied (each must be copied once).
+// Takes the lock for registering rows, if one is needed, and returns false if another connection holds it. Only one
+// connection at a time may register rows where the delivery table assigns the ids (they must follow the order of the
+// rows), where KeyReuseDetector tracks the keys, or where rows are copied (each must be copied once).
 bool AdoptedStore::lock_registration(bool waits) {
   if (table_.key_is_id() && !table_.is_numbered_by_key() && !copies_) return true;
   was_registration_locked_ =
@@ -136,7 +146,8 @@ void AdoptedStore::delete_replaced_deliveries(const KeyRange& range) {
   if (ids.size() != kMaxRegistrationChunk) replaced_row_check_pacer_.end();
 }
 
-// Marks the newly registered rows that are not valid events as dead, and returns them.
+// Marks the rows that are not valid events as dead, and returns them. The statement that registered or refreshed them
+// has given them a special status, by which adopted_flawed finds them.
 std::vector<Event> AdoptedStore::mark_invalid_rows_dead() {
   if (!table_.may_have_invalid_rows()) return {};
   std::vector<Event> dead = rows_of(named("adopted_flawed"), read_dead_event);
@@ -150,9 +161,14 @@ std::vector<Event> AdoptedStore::mark_invalid_rows_dead() {
   return dead;
 }
 
-/// Removes the delivery rows of events that were delivered a while ago, or that died and were then changed manually.
+/// Removes the delivery rows that are no longer needed:
+/// - adopted_done finds the events that were delivered a while ago.
+/// - adopted_stale finds waiting, dead and cancelled events whose row is gone or was finished by hand, and dead and
+///   cancelled ones whose row was set to pending again.
+/// - adopted_given_back finds the rows that another sender had in progress and has let go of.
 void AdoptedStore::delete_obsolete_deliveries() {
-  // Where the key is not the id, subscriptions know an event by its row here.
+  // Where the key is not the id, an event's id exists only in its delivery row. Subscriptions refer to that id, so the
+  // row must stay while one of them still needs the event.
   const bool is_needed = !table_.key_is_id() && has_subscriptions(rows_, traits().name);
   const auto tidied = [&](std::string_view name, std::string_view id) -> Statement& {
     return get_unless_still_needed(rows_, text(name), is_needed ? table_.render(not_needed_condition(*this, id)) : "");

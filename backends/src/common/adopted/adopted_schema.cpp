@@ -1,5 +1,9 @@
 // Works out which tables Waybill needs in order to deliver from an existing table (its delivery table, and perhaps a
 // table of copies), and creates them for `init`. A TableModel is the user's mapping of that table.
+//
+// The delivery table holds the leases and retries of the table's rows. Copies are needed if the table has no status
+// column (adopted_copies.hpp). A "layout" is a built-in mapping for the outbox of another product, which may have
+// several. Metadata entries ("notes") record which table each delivery table serves, so that no two tables share one.
 
 #include "common/adopted/adopted_delivery_key.hpp"
 #include "common/adopted/adopted_filters.hpp"
@@ -48,7 +52,9 @@ bool seems_renamed(Statements& statements, const ResolvedTableModel& found, cons
          (!RowCopies::are_needed_for(found.model) || RowCopies(statements, found.model, found.facts).has_any_trigger());
 }
 
-/// A table's state stays under the name that it had at the first `init`.
+/// Sets the model's table name to the one that the table had at the first `init`, under which its state stays. Throws
+/// if the delivery table serves a table of another name, unless this is an `init` and the table seems to be that one,
+/// renamed. Then `found.new_name` is set.
 void follow_rename(Statements& statements, ResolvedTableModel& found, bool is_init) {
   TableModel& model = found.model;
   if (is_message_table(model) || (is_init && !has_table(statements, "waybill_note"))) return;
@@ -133,7 +139,7 @@ void require_own_delivery_table(const TableModel& model, const std::optional<std
   if (*served != model.table) throw_delivery_table_taken(model, *served);
 }
 
-/// The tables and notes that `init` creates for a model.
+/// The tables and notes that `init` creates for a model. Exactly one of `table` and `copies` is set.
 struct DeliveryTablesPlan {
   DeliveryTablesPlan(Statements& statements, const TableModel& given) {
     ResolvedTableModel found = resolve_table_model(statements, given);
@@ -218,6 +224,9 @@ std::vector<std::string> tables_of_mapping(Statements& statements, const TableMo
   return tables;
 }
 
+// Creates the delivery table of the job queue, and then that of the `chosen` table. `missing_of` returns what the
+// database lacks of a script, and `at_once` runs the work for one table, in one transaction if the dialect wants that.
+// If `excuses_jobs` returns true, a failure for the job queue is not logged.
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
                             const FindMissingObjects& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once,
@@ -253,6 +262,8 @@ void create_delivery_tables(Statements& statements, const std::optional<TableMod
   if (chosen) create(*chosen);
 }
 
+// Returns the same as a script, for `init --print-sql`. `if_there` ends each INSERT of a note, and says what happens if
+// the note exists.
 std::string delivery_tables_sql(const Driver& driver, std::string_view if_there,
                                 const std::optional<TableModel>& chosen, const std::function<Statements&()>& connect) {
   const auto note = [&](const std::string& name, const std::string& value) {

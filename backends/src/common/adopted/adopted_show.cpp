@@ -28,6 +28,10 @@ void AdoptedStore::write_back_settled(std::span<const Settlement> settlements, s
   (void)write_back_or_mark_dead(ids, true);
 }
 
+// Writes the state of these events to their rows, and returns the ids of those whose UPDATE raised a refusal. It tries
+// one statement for all rows first. If a refusal rolls back the whole transaction, the error is passed on, and
+// writes_back_row_by_row_ makes the next call go row by row from the start. With `are_settled`, it also checks that the
+// rows of delivered events are really finished now.
 std::vector<std::int64_t> AdoptedStore::write_back_or_mark_dead(std::span<const std::int64_t> ids, bool are_settled) {
   std::vector<std::int64_t> refused;
   bool singly = writes_back_row_by_row_;
@@ -65,6 +69,9 @@ std::vector<std::int64_t> AdoptedStore::write_back_or_mark_dead(std::span<const 
   return refused;
 }
 
+// Writes one event's state to its row, and returns the database's reason if it refuses that. A refusal that rolls back
+// the transaction is thrown instead, and remembered by the id and by a number for the state (adopted_state). When the
+// transaction is repeated, the same attempt then gets that reason without running the UPDATE again.
 std::optional<std::string> AdoptedStore::try_write_back(std::int64_t id) {
   const std::array one{id};
   const std::pair attempt{id, first_integer(named("adopted_state").add_id(id)).value_or(0)};
@@ -80,6 +87,8 @@ std::optional<std::string> AdoptedStore::try_write_back(std::int64_t id) {
   }
 }
 
+// Makes the event dead, and tries to write that to its row. If the row refuses this too, or stays pending, the reason
+// gets kRowRefusesUpdatesPrefix. Without it, the pending row would look as if someone had asked for another try.
 void AdoptedStore::mark_refused_row_dead(std::int64_t id, const std::string& why) {
   const auto give_up = [&](std::string_view front) {
     const std::string reason = clip_reason(std::string(front) + why);

@@ -4,6 +4,12 @@
 // fragment for each of them from the user's mapping. In all fragments `t` is the application's table, and `d` is the
 // delivery table, in which Waybill keeps the delivery state of each row. To "register" a row is to insert its row in
 // `d`. Waybill's statuses appear as numbers: 0 pending, 1 in progress, 2 succeeded, 3 failed and 4 cancelled.
+//
+// build_status_fragments() and build_registration_fragments() below explain their fragments. adopted_keys.cpp builds
+// those about the key, among them {link}, which joins `t` and `d`, and {same}, the condition that the delivery row was
+// made for this very row and not for an earlier one with its key.
+//
+// A table may lack a status column, and mark delivered rows only by their published_time (is_published_time_status_).
 
 #include <array>
 #include <set>
@@ -72,6 +78,7 @@ std::string AdoptedTable::status_literal(const std::string& value) const {
   return dialect_->literal(mapped("publish_status"), value, model_.status.text);
 }
 
+// Returns the condition that the row's status is in one of these lists, which must be members of model_.status.
 std::string AdoptedTable::status_in_condition(std::initializer_list<const Values*> lists) const {
   if (is_published_time_status_) {
     const bool pending = is_among(lists, &model_.status.pending);
@@ -102,6 +109,7 @@ std::string AdoptedTable::constant_template_sql(std::string_view value) const {
                               constant_template_sql(value.substr(close + 1)));
 }
 
+// Returns SQL for a field as the row `t` alone gives it: from a column, from JSON, from a constant, or else a default.
 std::string AdoptedTable::source_field_sql(std::string_view name) const {
   if (name == "event_payload" || name == "event_headers") {
     const std::string value = raw_value_sql(name);
@@ -148,6 +156,7 @@ std::string AdoptedTable::effective_status_sql() const {
   return text + " ELSE 0 END";
 }
 
+// Returns SQL for a field as queries report it: the delivery state from `d` if that row exists, and the rest from `t`.
 std::string AdoptedTable::effective_field_sql(std::string_view name) const {
   if (name == "id") return key_is_id_ ? in_row(first_key()) : "COALESCE(d.id, 0)";
   if (name == "event_no" && is_numbered_by_key_) return "COALESCE(d.event_no, " + source_field_sql(name) + ")";
@@ -201,25 +210,27 @@ std::string AdoptedTable::registration_due_time_sql() const {
          (json_path_fields_.contains("next_retry_time") ? " ELSE " + due : "") + " END";
 }
 
+// Returns SQL for the value that a column of `d` gets when the row is registered.
 std::string AdoptedTable::registration_value_sql(std::string_view name) const {
   if (name == "publish_status")
     return render("CASE WHEN {flaw} IS NULL THEN " + registration_status_sql() + " ELSE {flawed} END");
   if (name == "next_retry_time") return registration_due_time_sql();
   if (name == "locked_by") return render("CASE WHEN {left} THEN {other_sender} END");
-  // A message's id has this time, so that a row which is set back to pending gets a new one. A mapped column keeps its
-  // own value, because older relays write this one to the row, where it may mean "sent".
+  // The id by which a broker drops repeated messages includes this time, so a row that is set back to pending and
+  // registered again gets a new id. A mapped column keeps its own value, because relays of older releases write this
+  // one back to the row, where it may mean "sent".
   if (name == "published_time" && !maps_field(name)) return now();
-  // The remark is read from the row where it is needed, which leaves its column here free for what is_same_row() asks.
-  // A row that must be mended has no fingerprint, since it has to change.
+  // The event's remark is read from `t` when it is needed, so this column is free to hold the fingerprint that {same}
+  // compares. An invalid row gets none, since it must still count as the same row after it is corrected.
   if (name == "remark" && needs_row_fingerprint()) return render("CASE WHEN {flaw} IS NULL THEN {fingerprint} END");
-  // The wait for a retry counts from update_time, and these have none.
+  // The wait for a retry is measured from update_time. These rows are due at once, so their wait begins now.
   if (name == "update_time" && retries_at_once())
     return "CASE WHEN " + status_in_condition({&model_.status.retrying}) + " THEN " + now() + " ELSE COALESCE(" +
            source_field_sql(name) + ", " + now() + ") END";
   if (name == "update_time" || name == "create_time")
     return source_column_of(name) != nullptr ? "COALESCE(" + source_field_sql(name) + ", " + now() + ")" : now();
   std::string value = source_field_sql(name);
-  if (name == "version") return value + " % 2147483647";  // a claim adds one
+  if (name == "version") return value + " % 2147483647";  // A claim adds one, which must not overflow.
   if (name == "fail_reason") value = "COALESCE(" + sql_fragments_.at("flaw") + ", " + value + ")";
   if (is_required_field(name)) value = "COALESCE(" + value + ", '')";
   return is_integer_field(name) || is_time_field(name) ? value : dialect_->truncated_text_sql(value);
@@ -274,6 +285,9 @@ std::string AdoptedTable::write_back_assignments_sql() const {
   return list_of(all);
 }
 
+// Builds all fragments. {source} and {delivery} are the two tables, and {by_status} and {by_key} are index hints.
+// {visible} is the mapping's {filter} together with `deleted` = 0. {order} is the order of registration.
+// {finished_time} is when a finished row last changed, and {redated} is an assignment that corrects that time.
 void AdoptedTable::build_sql_fragments() {
   const Dialect::Traits& traits = dialect_->traits();
   const std::string kept = maps_field("deleted") ? dialect_->literal(mapped("deleted"), "0", false) : "";
@@ -304,6 +318,14 @@ void AdoptedTable::build_sql_fragments() {
   build_registration_fragments();
 }
 
+// Builds the conditions on the status of `t`:
+// - {pending}, {finished} (succeeded or cancelled) and {known} (any status that the mapping has).
+// - {open}: pending, retrying or failed. {live} adds "in progress", and so covers all unfinished rows.
+// - {live_by_key} and {finished_by_key} are the same, but keep the database from using the status index.
+// - {or_unset} extends a condition to rows whose status is NULL.
+// - {left}: another sender, such as the application's former relay, has left the row in progress. It is registered with
+//   a lease in the name of {other_sender}, and is taken over when that expires.
+// - {current}: the delivery row still describes the row. If it does not, the row counts as a new event.
 void AdoptedTable::build_status_fragments() {
   const StatusValues& status = model_.status;
   sql_fragments_["status"] = is_published_time_status_ ? "0" : aliased_column_sql("publish_status");
@@ -326,13 +348,20 @@ void AdoptedTable::build_status_fragments() {
                                 ? "1 = 0"
                                 : sql_fragments_["pending"] + " AND COALESCE(d.fail_reason, '') NOT LIKE '" +
                                       std::string(kRowRefusesUpdatesPrefix) + "%'";
-  // A row is marked in the transaction that records its success. If it is unfinished after that, it is to go out again.
+  // A row is marked as succeeded in the transaction that records its success in `d`. So if it is unfinished after that,
+  // someone has reset it, and it is to go out again. The same holds for a row that another sender has given back.
   sql_fragments_["current"] = render("{same} AND NOT (d.publish_status = 2 AND {live})");
   sql_fragments_["other_sender"] = "'another sender'";
   if (!status.in_progress.empty())
     sql_fragments_["current"] += render(" AND NOT (COALESCE(d.locked_by, '') = {other_sender} AND {open})");
 }
 
+// Builds the fragments that fill the delivery table:
+// - {flaw} is the reason why the row is not a valid event, or NULL. Such a row gets the status {flawed}, by which the
+//   same transaction finds it and marks it as dead.
+// - {never_found} is the reason why no search finds the row, or NULL.
+// - {registered_columns} and {registered_values} make up the INSERT of a delivery row.
+// - {refreshed} is the SET list that reads a failed event from its row again.
 void AdoptedTable::build_registration_fragments() {
   sql_fragments_["flaw"] = invalid_reason_sql();
   sql_fragments_["never_found"] = undiscoverable_reason_sql();
@@ -361,7 +390,7 @@ std::string AdoptedTable::render(std::string_view text) const { return replaced(
 std::string AdoptedTable::render_delivery(std::string_view text, const TableModel& model,
                                           const std::string& key_definition, const std::string& key_constraint) {
   const std::string stem = index_name_prefix(model);
-  // {exact} and others are the dialect's.
+  // Other placeholders, such as {exact}, are left for the dialect to fill in.
   return replaced(text, {{"delivery", model.delivery_table},
                          {"index", stem},
                          {"done_index", stem + "_done"},
@@ -373,6 +402,9 @@ std::string AdoptedTable::render_delivery(std::string_view text) const {
   return render_delivery(text, model_, sql_fragments_.at("key_definition"), sql_fragments_.at("key_constraint"));
 }
 
+// Makes the outbox's claims and settlements run on the delivery table. A subquery reads from `t` what that table lacks:
+// the payload, the headers, a remark displaced by the fingerprint, and an event type that may have been truncated. The
+// payload is NULL if the row is gone, is no longer to be sent, or is another row with the same key.
 TableTexts AdoptedTable::delivery_table_texts() const {
   // The statements on the delivery table give it no alias.
   std::string same = sql_fragments_.at("same");
@@ -400,6 +432,9 @@ TableTexts AdoptedTable::delivery_table_texts() const {
   return texts;
 }
 
+// Makes the outbox's read-only queries run on a derived table that joins `t` and `d`, and has the outbox's column
+// names. A field whose index can serve a filter appears there twice: unconverted as NAME for the WHERE clause, and
+// converted as shown_NAME for the result.
 TableTexts AdoptedTable::view_texts(View view) const {
   const bool unfinished = view == View::unfinished || view == View::listed_unfinished;
   const bool listed = view == View::listed || view == View::listed_unfinished;
@@ -413,7 +448,7 @@ TableTexts AdoptedTable::view_texts(View view) const {
     const bool moving = name != "event_payload" && name != "event_headers";
     if (is_searched(name)) columns.push_back(aliased_column_sql(name) + " AS " + name);
     shown.push_back(is_searched(name) ? "shown_" + name : name);
-    const bool is_registered_id = registered_only && name == "id";  // as it is, for its index
+    const bool is_registered_id = registered_only && name == "id";  // Plain d.id can use its index.
     columns.push_back((is_registered_id ? "d.id"
                        : moving         ? effective_field_sql(name)
                                         : source_field_sql(name)) +

@@ -1,5 +1,11 @@
 // Implements AdoptedStore, which claims, finds, appends and purges the events of an application's existing ("adopted")
 // table. adopted_registration.cpp has its search for new rows, and adopted_show.cpp writes their state back.
+//
+// The table lacks the columns for leases and retries. So each new row is "registered": it gets a row in Waybill's
+// delivery table, on which the statements of rows_ run, and is claimed from there. If the table has no status column,
+// copies_ is set, and table_ is a table of copies that a trigger fills. The statements named adopted_… are in
+// adopted.sql. In them `t` is table_ and `d` the delivery table; adopted_sql.cpp and adopted_keys.cpp explain the
+// placeholders, such as {link}, which joins the two.
 #include "common/adopted/adopted_store.hpp"
 
 #include <algorithm>
@@ -90,10 +96,13 @@ std::string_view AdoptedStore::text(std::string_view name) {
 
 Statement& AdoptedStore::finished_rows_query(std::string_view name, const KeyBounds& range, Timestamp before,
                                              std::size_t limit) {
+  // `free` is the condition that no subscription needs the event, and is empty without subscriptions. If the key is not
+  // the id, the id has to be looked up in the delivery table, and a row that has no delivery row is free.
   std::string free = not_needed_condition(*this, table_.key_is_id() ? "{kept_key}" : "d.id");
   if (!free.empty() && !table_.key_is_id())
     free = "(SELECT 1 FROM {delivery} AS d WHERE {link} AND NOT (" + free + ")) IS NULL";
-  // If the highest key were given again, its mark would hide the new event.
+  // The row with the highest key stays. Otherwise a new row could get that key, and the subscriptions would take the
+  // old event's fan-out record for a sign that they have seen the new one.
   if (!free.empty() && table_.key_is_id() && rows_.driver().dialect->traits().reuses_highest_key)
     free += " AND {key} < (SELECT max({key_name}) FROM {source})";
   return bind_key_range_query(*this, {rows_, text(name), table_.render(free), table_.range_key_columns()}, range,
@@ -178,6 +187,7 @@ std::vector<Finding> AdoptedStore::table_findings() {
 std::vector<std::string> AdoptedStore::mapping_warnings() {
   std::vector<std::string> warnings;
   const TableModel& model = table_.model();
+  // The query finds a row that satisfies two conditions. Only one is needed here.
   const auto has_row = [&](const char* condition) {
     const Names names{{"filter", condition}, {"other_filter", "1 = 1"}};
     return first_integer(*rows_.prepare(table_.render(replaced(rows_.text("adopted_row_of_both"), names)))).has_value();
@@ -248,7 +258,8 @@ std::vector<AppendResult> AdoptedStore::append(Batch& batch) {
       std::visit([&](const auto& one) { row.add(one); }, value);
     bool inserted = insert(row, event);
     std::optional<Event> stored = find(event.event_no);
-    // Only now: an event may move to the archive until its number can be inserted.
+    // The archive is checked after the INSERT, because until that succeeds an event with this number could still move
+    // there. If the archive has the number, the new row is a duplicate, and is deleted again.
     if (std::optional<Event> archived; inserted && stored && (archived = find_archived(event.event_no))) {
       named("adopted_delete_row").add_id(stored->id).run();
       stored = std::move(archived);
@@ -284,14 +295,16 @@ std::optional<Event> AdoptedStore::find_archived(std::string_view event_no) {
 ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   constexpr std::chrono::milliseconds kAfterLockOut{20};
   constexpr std::size_t kMaxSkippedRowsPerClaim = 256;
+  // The caller asks for a full scan by changing the number in `full_scan`.
   const bool is_full_scan = std::exchange(last_full_scan_request_, request.full_scan) != request.full_scan;
   if (is_full_scan)
     for (Pacer* pacer : {&full_scan_pacer_, &replaced_row_check_pacer_}) pacer->make_due();
   const bool more = register_before_claim(request, is_full_scan);
   ClaimResult result;
   result.more = more;
-  // A small claim, such as a probe, looks past deleted rows. With a commit for each, it would never catch up with a
-  // full buffer that drops them.
+  // If all the claimed events turn out to have lost their rows, the scan is repeated in this transaction. Otherwise a
+  // small claim, such as a probe, would need a commit for each deleted row, and would never catch up with a full buffer
+  // that keeps dropping events.
   for (std::size_t looked = 0; result.events.empty() && looked < kMaxSkippedRowsPerClaim;) {
     ClaimResult scanned = scan();
     looked += scanned.events.empty() ? kMaxSkippedRowsPerClaim : scanned.events.size();
@@ -308,10 +321,12 @@ ClaimResult AdoptedStore::claim(const ClaimRequest& request, const Scan& scan) {
   return result;
 }
 
+// Returns the ids of up to `limit` events that an operator's command is to change. `ask` lists the events of a filter.
 std::vector<std::int64_t> AdoptedStore::to_change(EventFilter filter, Command command, std::size_t limit,
                                                   const ListEvents& ask) {
   (void)discover(true);
-  // A number that is NULL or bytes in its row is found by find() only.
+  // A filter on the number misses a row in which that is NULL or bytes, and only find() knows such a row. The list is
+  // then narrowed to the event's aggregate and searched for its id, so that the filter's other conditions still apply.
   std::optional<Event> numbered;
   if (filter.event_no && ask(filter, Page{1, false, std::nullopt}).empty()) {
     numbered = find(*std::exchange(filter.event_no, std::nullopt));

@@ -55,7 +55,7 @@ class AdoptedStore : public Table {
   Statements& view(View which) final;
   Statements& upkeep() final { return upkeep_; }
   Statements& require(Use use) final;
-  /// Inserts into the table itself. Throws as AdoptedTable::insert_event_sql() and appended().
+  /// Inserts into the table itself. Throws as AdoptedTable::insert_event_sql() and append_result_of().
   std::vector<AppendResult> append(Batch& batch) override;
   std::optional<Event> find(std::string_view event_no) final;
   /// Registers new rows first, and leaves out the events whose rows were deleted or finished by the application.
@@ -128,13 +128,13 @@ class AdoptedStore : public Table {
   [[nodiscard]] Finding undeliverable_rows_finding(std::int64_t among);
   [[nodiscard]] ClaimResult finalize_claim(ClaimResult claimed, bool more);
 
-  // Adding rows to the delivery table, and removing them: adopted_registration.cpp. The first two functions return
-  // whether unregistered rows may remain.
   /// Limits a search to some keys. It applies only where the key is the event id.
   struct KeyRange {
     std::optional<std::int64_t> after_key{};
     std::optional<std::int64_t> last{};
   };
+  /// The functions from here to mark_invalid_rows_dead() add rows to the delivery table and remove them, and are in
+  /// adopted_registration.cpp. The first two return whether unregistered rows may remain.
   bool register_before_claim(const ClaimRequest& request, bool waits);
   bool scan_all_and_register(const ClaimRequest& request);
   [[nodiscard]] bool lock_registration(bool waits);
@@ -151,37 +151,39 @@ class AdoptedStore : public Table {
   /// Marks as dead, and returns, the rows that this transaction has found invalid while registering or refreshing them.
   std::vector<Event> mark_invalid_rows_dead();
 
-  // Writing the delivery state back to the application's rows: adopted_show.cpp.
-  /// Returns those that were refused.
+  /// Writes the state of these events to their rows (adopted_show.cpp, like the next three). An event whose row the
+  /// database refuses to change becomes dead, and its id is returned.
   std::vector<std::int64_t> write_back_or_mark_dead(std::span<const std::int64_t> ids, bool are_settled = false);
   /// Writes one event's state back. Returns the database's reason if it refuses that, and otherwise nullopt.
   std::optional<std::string> try_write_back(std::int64_t id);
   void mark_refused_row_dead(std::int64_t id, const std::string& why);
-  /// A row of adopted_flawed or adopted_given_up.
+  /// Reads a row of the query adopted_flawed or adopted_given_up.
   [[nodiscard]] static Event read_dead_event(const Statement& row);
 
   AdoptedTable table_;
   std::vector<Finding> filter_findings_;
   std::unique_ptr<RowCopies> copies_;
   LogSink log_;
-  Pacer full_scan_pacer_;                                         ///< Paces scan_all_and_register().
-  Pacer replaced_row_check_pacer_;                                ///< Paces delete_replaced_deliveries().
-  std::map<std::string_view, std::string> rendered_sql_by_name_;  ///< by name; their addresses are the statements' keys
-  std::string insert_event_sql_;                                  ///< made when first needed
+  Pacer full_scan_pacer_;           ///< Paces scan_all_and_register().
+  Pacer replaced_row_check_pacer_;  ///< Paces delete_replaced_deliveries().
+  /// The results of text(). They must stay in place, because Statements caches by the address of a text.
+  std::map<std::string_view, std::string> rendered_sql_by_name_;
+  std::string insert_event_sql_;  ///< It is made when it is first needed.
   Statements rows_;
   Statements upkeep_;
   std::map<View, Statements> views_;
   std::vector<Event> unreported_dead_events_;  ///< Events that died without an attempt. The next claim reports them.
-  bool is_backlog_registered_{false};          ///< everything up to highest_registered_key_ was registered once
+  bool is_backlog_registered_{false};          ///< The last search has left no pending row unregistered.
   std::int64_t highest_registered_key_{0};     ///< It is used only if the key is the event id.
   bool may_have_missed_rows_{false};           ///< There was a commit since the last full scan.
-  bool was_last_claim_full_{false};            ///< the last claim got all that it asked for
-  bool was_registration_locked_{false};        ///< another connection was registering rows when this one wanted to
-  std::size_t registration_chunk_rows_{0};
-  std::uint64_t last_full_scan_request_{0};  ///< of the last claim
+  bool was_last_claim_full_{false};            ///< The last claim got all that it asked for.
+  bool was_registration_locked_{false};        ///< Another connection was registering rows when this one tried.
+  std::size_t registration_chunk_rows_{0};     ///< The most rows that one search registers. It grows in a backlog.
+  std::uint64_t last_full_scan_request_{0};    ///< The last claim's ClaimRequest::full_scan.
   // A refusal that rolls back the transaction has to be remembered for the next try.
   bool writes_back_row_by_row_{false};
-  std::map<std::pair<std::int64_t, std::int64_t>, std::string> refusal_reasons_;  ///< by event and state
+  /// The database's reasons for such refusals, by the event's id and a number for the state that was to be written.
+  std::map<std::pair<std::int64_t, std::int64_t>, std::string> refusal_reasons_;
 };
 
 }  // namespace waybill::backends

@@ -33,6 +33,9 @@ TableModel with_actual_column_names(const TableFacts& facts, TableModel model) {
   for (auto& [ours, theirs] : model.columns) spell(ours, theirs);
   if (!model.order.empty()) spell("order", model.order);
   for (std::string& name : model.key) spell("key", name);
+  // A field with a JSON path is read from the column that the mapping gives it, or else from the payload's. That column
+  // is listed under json_container_key(). The payload and the headers stay under their own names, because their paths
+  // are evaluated in C++ and not in SQL.
   for (const auto& [field, path] : model.paths) {
     if (field == "event_payload" || model.columns.contains(json_container_key(field))) continue;
     const auto own = model.columns.extract(field);
@@ -65,7 +68,8 @@ void AdoptedTable::check_status() const {
   const TableFacts::Column& status = mapped("publish_status");
   const bool is_enum = status.type.starts_with("enum");
   const bool number = !is_enum && (contains(status.type, "int") || contains(status.type, "bit"));
-  // A boolean may be written as 0 and 1, or as 't' and 'f'.
+  // The mapping's values must be numbers if the column is numeric, and texts if it is not. A boolean may be written
+  // either way: as 0 and 1, or as 't' and 'f'.
   if (number == model_.status.text && !contains(status.type, "bool"))
     refuse_table(model_, "its column '" + status.name + "' is of type " + status.type + ", and the status values are " +
                              (model_.status.text ? "texts" : "numbers") + "; write them as the table has them");
@@ -154,6 +158,8 @@ AppendResult AdoptedTable::append_result_of(bool inserted, const std::optional<E
   return repetition_of(*stored, with_stored_unmapped_fields(*stored, event));
 }
 
+// Returns the event with the stored values in the fields that have no column, so that a difference in those does not
+// turn a duplicate into a conflict.
 NewEvent AdoptedTable::with_stored_unmapped_fields(const Event& stored, NewEvent event) const {
   const auto keep = [&](const char* name, auto& field, const auto& other) {
     if (!maps_field(name)) field = other;

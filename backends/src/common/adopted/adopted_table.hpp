@@ -25,7 +25,7 @@
 namespace waybill::backends {
 
 /// Returns the model with its column names in the table's letter case. A column that holds a field within its JSON is
-/// listed under within(). Throws StorageError `schema` if a column is missing.
+/// listed under json_container_key(). Throws StorageError `schema` if a column is missing.
 [[nodiscard]] TableModel with_actual_column_names(const TableFacts& facts, TableModel model);
 /// The columns that tell the table's rows apart. Throws StorageError `schema` when there are none.
 [[nodiscard]] std::vector<std::string> key_of(const TableFacts& facts, const TableModel& model);
@@ -41,24 +41,25 @@ class AdoptedTable {
   [[nodiscard]] const TableModel& model() const noexcept { return model_; }
   /// `table 'outbox'`, for messages.
   [[nodiscard]] std::string name() const { return "table '" + model_.table + "'"; }
-  /// The key is a whole number and orders the events: it is their id.
+  /// Returns whether the key is one integer column that also gives the events' order, and so serves as their id.
+  /// Otherwise the delivery table assigns the ids.
   [[nodiscard]] bool key_is_id() const noexcept { return key_is_id_; }
-  /// Event numbers are made of a key that is a whole number, which a database may give again. See
-  /// adopted_key_reuse.hpp.
+  /// Returns whether event numbers are made of an integer key, which a database may give to another row later
+  /// (adopted_key_reuse.hpp).
   [[nodiscard]] bool is_numbered_by_key() const noexcept { return is_numbered_by_key_; }
   [[nodiscard]] const std::vector<std::string>& key() const noexcept { return key_; }
   /// Returns the key's columns as SQL, in the order of their index, or none if a range of them can't be searched.
   [[nodiscard]] const std::vector<std::string>& range_key_columns() const noexcept { return range_key_columns_; }
   [[nodiscard]] const TableFacts& facts() const noexcept { return facts_; }
   [[nodiscard]] const ColumnTimes& times() const noexcept { return *times_; }
-  /// The key is the id, and may be negative.
+  /// Returns whether the key is the id and may be negative.
   [[nodiscard]] bool has_signed_ids() const;
-  /// Rows of the table change when their events are claimed.
+  /// Returns whether a claim updates the application's row too, because that has a status or columns for it.
   [[nodiscard]] bool writes_back_claims() const;
   [[nodiscard]] bool maps_field(std::string_view column) const {
     return model_.columns.count(std::string(column)) != 0;
   }
-  /// The table has a unique event number: events can be appended, and compared with what is there.
+  /// Returns whether the event number has a unique column, without which append() could not detect a duplicate.
   [[nodiscard]] bool has_unique_event_no() const;
   /// Returns whether the table has an archive and daily counts. Only biz_message_event has them, and in SQLite only if
   /// its times are in Waybill's format.
@@ -90,7 +91,7 @@ class AdoptedTable {
   /// Fills this table's fragments into a query: `{source}`, `{delivery}`, `{key}` and so on.
   [[nodiscard]] std::string render(std::string_view text) const;
 
-  /// CREATE TABLE of the delivery table.
+  /// Fills in the script `create_delivery_table`, which is passed as `text`.
   [[nodiscard]] std::string render_delivery(std::string_view text) const;
   /// The same from the model alone. The defaults are for a table that is known to have a whole-number key `id`.
   [[nodiscard]] static std::string render_delivery(std::string_view text, const TableModel& model,
@@ -120,6 +121,7 @@ class AdoptedTable {
   [[nodiscard]] std::string aliased_column_sql(std::string_view name) const;  ///< `t`.`column`, or empty
   [[nodiscard]] std::string status_literal(const std::string& value) const;
   [[nodiscard]] std::string status_in_condition(std::initializer_list<const std::vector<std::string>*> values) const;
+  /// Returns the first value of the first list that is not empty.
   [[nodiscard]] std::string first_status_literal(std::initializer_list<const std::vector<std::string>*> values) const;
   [[nodiscard]] std::string now() const { return std::string(dialect_->traits().now); }
 
@@ -128,7 +130,7 @@ class AdoptedTable {
   }
   [[nodiscard]] std::string constant_template_sql(std::string_view value) const;
 
-  // What a row is known by: adopted_keys.cpp.
+  // Keys, event numbers and fingerprints, which identify a row: adopted_keys.cpp.
   using Column = TableFacts::Column;
   void find_key();
   void build_key_fragments();
@@ -160,7 +162,7 @@ class AdoptedTable {
   /// Returns whether append() can store an event so that it is read back the same.
   [[nodiscard]] bool can_round_trip_events() const;
 
-  // Values that are not what their column is for: adopted_values.cpp.
+  // Converting values, and detecting invalid ones: adopted_values.cpp.
   [[nodiscard]] const Column& mapped(std::string_view name) const;
   [[nodiscard]] std::string in_row(const Column& theirs) const { return dialect_->in_row(theirs); }
   [[nodiscard]] std::string invalid_text_cases_sql(std::string_view name) const;
@@ -170,15 +172,18 @@ class AdoptedTable {
   [[nodiscard]] std::string invalid_reason_sql() const;
   [[nodiscard]] std::string undiscoverable_reason_sql() const;
 
-  [[nodiscard]] std::string source_field_sql(std::string_view name) const;  ///< a column of ours, from the table's row
-  [[nodiscard]] std::string effective_field_sql(
-      std::string_view name) const;  ///< the same, from the delivery row if there is one
+  /// Returns SQL for a field of the event, from the application's row alone.
+  [[nodiscard]] std::string source_field_sql(std::string_view name) const;
+  /// Does the same, but takes the delivery state from the delivery row if there is one.
+  [[nodiscard]] std::string effective_field_sql(std::string_view name) const;
+  /// A row that is finished in `t` is finished, whatever `d` says. Otherwise `d` decides, if the row is registered.
   [[nodiscard]] std::string effective_status_sql() const;
   [[nodiscard]] std::string left_in_progress_condition() const;
   [[nodiscard]] std::string registration_status_sql() const;
   [[nodiscard]] bool retries_at_once() const;
   [[nodiscard]] std::string registration_due_time_sql() const;
   [[nodiscard]] std::string registration_value_sql(std::string_view name) const;
+  /// Returns the SET list of the UPDATE that copies the delivery state from `d` to the mapped columns of `t`.
   [[nodiscard]] std::string write_back_assignments_sql() const;
   [[nodiscard]] std::string written_back_status_sql() const;
 
@@ -186,17 +191,17 @@ class AdoptedTable {
   TableFacts facts_;
   std::shared_ptr<const ColumnTimes> times_;
   const Dialect* dialect_;
-  std::map<std::string, Column, std::less<>>
-      json_path_fields_;  ///< the fields that have a path, but for payload and headers
+  /// A pseudo-column for each field that lies within JSON, except for the payload and the headers.
+  std::map<std::string, Column, std::less<>> json_path_fields_;
   std::vector<std::string> key_;
   std::vector<std::string> range_key_columns_;
-  std::vector<std::string> user_visible_key_;  ///< the key that users know a row by
+  std::vector<std::string> user_visible_key_;  ///< It is key_, or for copies the key of the original table.
   bool key_is_id_{false};
   bool is_numbered_by_key_{false};
-  bool is_published_time_status_{false};
-  std::string key_index_;                ///< empty: the row's own number (SQLite)
-  std::string status_index_;             ///< begins with the status; empty: there is none
-  bool is_status_index_ordered_{false};  ///< and gives the rows in order
+  bool is_published_time_status_{false};  ///< A row is pending while its published_time is NULL.
+  std::string key_index_;                 ///< It is empty if the key is SQLite's rowid.
+  std::string status_index_;              ///< An index that begins with the status, or empty.
+  bool is_status_index_ordered_{false};   ///< That index also returns the rows in their order.
   Names sql_fragments_;
 };
 

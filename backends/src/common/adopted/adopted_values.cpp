@@ -1,5 +1,8 @@
 // SQL that converts an adopted table's values to event fields, and that detects invalid ones. No expression may fail on
 // any row, as that would fail the whole statement.
+//
+// An adopted table is an application's existing table, from which Waybill delivers. Here `theirs` is one of its
+// columns, and `name` is the field of the event that the mapping takes from it.
 
 #include <algorithm>
 
@@ -34,6 +37,9 @@ std::string first_problem_sql(const std::string& branches) {
 
 }  // namespace
 
+// Returns the queries that may find an event number, each as a view and its parameter. View::one compares the number
+// that the row itself gives. View::by_row_key finds a row whose number `TABLE:KEY` was made of its key. A binary column
+// is searched for the text's own bytes, and also for those that it spells as a UUID or in hexadecimal.
 std::vector<std::pair<View, std::string>> AdoptedTable::lookups_for_event_no(std::string_view event_no) const {
   std::vector<std::pair<View, std::string>> places;
   const auto add = [&](View view, const Column& theirs, std::string_view text) {
@@ -68,7 +74,8 @@ std::string AdoptedTable::as_int(const Column& theirs, const std::string& otherw
   return "CASE WHEN " + fits + " THEN " + dialect_->as_int(theirs) + " ELSE " + otherwise + " END";
 }
 
-/// A key without an index is the row's own number, which is always there.
+/// Returns the condition that the row's key can identify it. A key without an index is SQLite's rowid, which always
+/// can.
 std::string AdoptedTable::valid_key_condition() const {
   std::vector<std::string> conditions;
   for (const std::string& name : key_)
@@ -85,7 +92,7 @@ bool AdoptedTable::may_be_too_long(std::string_view name) const {
   if (const Column* theirs = source_column_of(name)) return is_long(*theirs);
   if (name != "event_no" || is_numbered_by_key_) return false;
   if (!mapped_constant(name).empty()) return !dialect_->truncated_text_sql("").empty();
-  // A number that is made of the key has the table's name in front, and two digits for a byte.
+  // Estimate the longest `TABLE:KEY`. A part of the key may be bytes, which take a separator, `0x` and two digits each.
   std::size_t longest = model_.table.size();
   for (const std::string& part : user_visible_key_) {
     if (is_long(*column(part))) return true;
@@ -111,7 +118,7 @@ std::string AdoptedTable::invalid_text_cases_sql(std::string_view name) const {
   if (is_mapped && dialect_->may_hold_bytes(theirs))
     branches += problem_case_sql("NOT " + dialect_->valid_utf8_condition(theirs) + " AND LENGTH(" + value + ") <> 16",
                                  theirs, name, "holds bytes that are neither UTF-8 nor a UUID");
-  // A long type is read from the row again when its event is claimed.
+  // The event type may be longer, because a claim reads a truncated one from the row again.
   if (const std::string most = std::to_string(kMaxDeliveryTextChars); name != "event_type" && may_be_too_long(name))
     branches += problem_case_sql(
         "CHAR_LENGTH(" + (json_path_fields_.contains(name) ? value : source_field_sql(name)) + ") > " + most, theirs,

@@ -1,5 +1,14 @@
 // Implements ClaimPasses, the order in which every SQL store looks for events to claim. A "pass" is one scan for one
 // kind of due event: retries, scheduled events or new events.
+//
+// Retries and scheduled events are each scanned by due time for their share of the batch. New events get the rest, and
+// room that is still free then goes to the first two kinds. A scan (a "walk") skips the events that are blocked, such
+// as those behind an earlier event of their aggregate. After kQuantum of those it stops, and the next claim resumes
+// there. Each database implements the scans themselves.
+//
+// With ordering, the due times of scheduled events may be in another order than their ids, so that a walk skips many
+// for each one that it can take. The events that such a walk claims are remembered as "costly heads". Once one is
+// settled, the next events of its aggregate are read directly, without another walk.
 
 #include "common/claim/claim_passes.hpp"
 
@@ -38,6 +47,7 @@ void ClaimPasses::reset_cursors_if_changed(const ClaimRequest& request) {
     recoveries += rule.endpoints->recoveries;
     for (const auto& [endpoint, most] : rule.endpoints->most) open += most != 0 ? 1 : 0;
   }
+  // An endpoint that has recovered, or that may be probed again, can take events that earlier claims have skipped.
   if (std::exchange(seen_recovery_count_, recoveries) != recoveries || scans_all) cursor_.sweep_again();
   if (std::exchange(open_endpoint_count_, open) < open) note_change();
 }
@@ -66,12 +76,14 @@ ClaimResult ClaimPasses::run_passes(const ClaimRequest& request, Timestamp now) 
     claim_by_due_time(Source::scheduled, std::min(shares.scheduled, left()));
   }
   budget_.begin_new();
+  // take_new() returns false if no further rows may be locked after the new events.
   if (!takes_new_ || take_new()) fill_unused_share(0);
   if (retries_.more || scheduled_.more || budget_.whole().spent()) result_.more = true;
   end_passes();
   return std::move(result_);
 }
 
+// Claims up to `most` retries or scheduled events, from the place where the last walk of that kind stopped.
 void ClaimPasses::claim_by_due_time(Source source, std::size_t most) {
   DueTimeScanState& timed = source == Source::retries ? retries_ : scheduled_;
   if (source == Source::retries) most = std::min(most, quota_.retries_left());
@@ -83,13 +95,17 @@ void ClaimPasses::claim_by_due_time(Source source, std::size_t most) {
   const TimedWalk walk = walk_timed(source, timed.place, most);
   quota_.ask_for_retries(false);
   if (follows && is_walk_wasteful(walk.passed, result_.events.size() - before)) remember_costly_heads(before);
-  // The cursor moves only if the walk skipped many rows. Otherwise the next claim starts from the same place.
+  // The state is {place, more, done}. At the end of the rows, the place is reset. This claim then walks them once more
+  // only if the walk began at the first row and skipped some. Before the end, the place moves only if the walk skipped
+  // many rows. Otherwise the next claim starts from the same place.
   if (walk.at_end)
     timed = {{}, false, timed.place.id != 0 || walk.passed == 0};
   else if (walk.passed >= kQuantum)
     timed = {walk.last, true, false};
 }
 
+// Claims the events that follow settled costly heads in their aggregates, and returns how much of `most` that has used.
+// The last event of each run becomes the next costly head.
 std::size_t ClaimPasses::claim_after_settled_heads(std::size_t most) {
   std::size_t used = 0;
   while (!settled_head_ids_.empty() && used < most) {
@@ -102,7 +118,7 @@ std::size_t ClaimPasses::claim_after_settled_heads(std::size_t most) {
 }
 
 void ClaimPasses::remember_costly_heads(std::size_t first) {
-  constexpr std::size_t kMaxRememberedHeads = 10'000;  // Bounds the sets, since other connections settle some leaders.
+  constexpr std::size_t kMaxRememberedHeads = 10'000;  // Bounds the sets, since other connections settle some heads.
   if (costly_head_ids_.size() > kMaxRememberedHeads) costly_head_ids_.clear();
   if (settled_head_ids_.size() > kMaxRememberedHeads) settled_head_ids_.clear();
   for (const Event& event : std::span(result_.events).subspan(first)) costly_head_ids_.insert(event.id);

@@ -65,6 +65,7 @@ class ClaimPasses : protected NewEventCursor::Rows {
   void note_written(const std::vector<Event>& events);
   /// Adds events whose rows the dialect claims to the result, and changes them as their rows are changed.
   void add_claimed(std::vector<Event> events);
+  /// Returns how many more events the batch can take, which is none once this pass has used up its bytes.
   [[nodiscard]] std::size_t left() const {
     return budget_.pass().spent() ? 0 : request_->limit - result_.events.size();
   }
@@ -72,7 +73,9 @@ class ClaimPasses : protected NewEventCursor::Rows {
   [[nodiscard]] std::size_t count_fitting_byte_budget(std::size_t most) const {
     return std::min(most, budget_.pass().room_for(average_event_bytes_));
   }
+  /// Returns whether claims must skip the event, because the database refuses to change its row.
   [[nodiscard]] bool is_passed(std::int64_t event_id) const { return rows_to_skip_->ids.contains(event_id); }
+  /// Returns whether the next walk over retries or scheduled events resumes somewhere after the first row.
   [[nodiscard]] bool is_midway() const noexcept { return retries_.place.id != 0 || scheduled_.place.id != 0; }
 
   // These describe the running claim.
@@ -109,9 +112,9 @@ class ClaimPasses : protected NewEventCursor::Rows {
 
   void reset_cursors_if_changed(const ClaimRequest& request);
   void claim_by_due_time(Source source, std::size_t most);
-  /// Continues with the aggregates whose leaders were settled. Returns how much of the room `most` it has used.
+  /// Continues with the aggregates whose costly heads were settled. Returns how much of the room `most` it has used.
   std::size_t claim_after_settled_heads(std::size_t most);
-  /// Remembers the result's events from index `first` on as leaders.
+  /// Remembers the result's events from index `first` on as costly heads.
   void remember_costly_heads(std::size_t first);
 
   RefusedRowState* rows_to_skip_{nullptr};
@@ -121,8 +124,9 @@ class ClaimPasses : protected NewEventCursor::Rows {
   std::size_t open_endpoint_count_{0};
   DueTimeScanState retries_;
   DueTimeScanState scheduled_;
-  /// A leader is a scheduled event that was found only after skipping many others. Once it is settled, the next events
-  /// of its aggregate are read by id, which avoids another such walk.
+  /// A "costly head" is a scheduled event that was found only after skipping many others. Once it is settled, hint()
+  /// moves it to settled_head_ids_, and the next events of its aggregate are read by id, which avoids another such
+  /// walk.
   std::unordered_set<std::int64_t> costly_head_ids_;
   std::vector<std::int64_t> settled_head_ids_;
 };

@@ -1,5 +1,11 @@
 // Implements NewEventCursor, which lets a claim skip a long run of blocked new events instead of reading it each time.
-// The header explains its terms: walk, tail, sweep and hint.
+//
+// A "walk" is one scan in the order of ids, which gives up after skipping kQuantum blocked rows. The cursor is then set
+// there, and from then on a claim looks in three places:
+// - It follows "hints": the ids of events that this relay has settled, whose aggregates may be unblocked now.
+// - A "sweep" rereads the rows before the cursor, one walk for each claim, to find those that others have unblocked. It
+//   pauses in proportion to the rows that it has skipped.
+// - It reads the "tail": the rows after the cursor, where new events arrive.
 #include "common/claim/new_event_cursor.hpp"
 
 #include <algorithm>
@@ -14,7 +20,9 @@ namespace {
 /// A sweep is paced by the rows that it walks and by the store's time, so that a simulation can repeat it.
 constexpr Duration kAssumedScanTimePerRow{3};
 constexpr Pacing kSweepPacing{10, Duration{0}, std::chrono::seconds{60}};
-constexpr int kPauseHalvingsAfterHit = 4;  // Each sweep that finds nothing undoes one.
+/// After a sweep that finds an event, the pause is halved this many times. Each sweep that finds none undoes one
+/// halving.
+constexpr int kPauseHalvingsAfterHit = 4;
 constexpr std::size_t kMaxSettledEventHints = 10000;
 constexpr std::int64_t kNoEnd = std::numeric_limits<std::int64_t>::max();
 
@@ -35,6 +43,7 @@ std::optional<Duration> NewEventCursor::sweep_due_in(Timestamp now) const noexce
 
 void NewEventCursor::hint(std::int64_t event_id) {
   if (event_id >= cursor_id_) return;  // Its successors are in the tail, which is read anyway.
+  // If there is no room for the hint, the sweep's pause ends instead, and the sweep finds the event.
   if (settled_event_hints_.size() < kMaxSettledEventHints)
     settled_event_hints_.push_back(event_id);
   else
@@ -45,6 +54,7 @@ bool NewEventCursor::take(Rows& rows, Timestamp now, std::size_t most) {
   has_more_rows_ = false;
   if (cursor_id_ == 0) cursor_id_ = resume_id_;
   resume_id_ = 0;
+  // A clock that was set back must not prolong the pause.
   const bool set_back = now < std::exchange(last_claim_time_, now) - std::chrono::seconds{1};
   if (set_back) sweep_paused_until_ = Timestamp{};
   if (cursor_id_ != 0) most -= claim_hinted_aggregates(rows, most);
@@ -71,6 +81,8 @@ void NewEventCursor::claim_after_cursor(Rows& rows, Timestamp now, std::size_t m
   has_more_rows_ = true;
 }
 
+// Does the next walk of the sweep, and returns how many events it has claimed. During a pause no sweep begins, but one
+// that is under way goes on unless the tail has enough events to fill the claims.
 std::size_t NewEventCursor::sweep(Rows& rows, Timestamp now, std::size_t most) {
   const bool resting = now < sweep_paused_until_;
   const bool midway = sweep_position_id_ != 0;
@@ -100,6 +112,7 @@ void NewEventCursor::end_sweep(Timestamp now) {
   // The claims of this sweep may have been rolled back, so another sweep must check those rows.
   if (std::exchange(is_running_requested_sweep_, false) && found) is_sweep_requested_ = true;
   pause_sweep(now);
+  // So few rows are blocked now that claims can scan from the first row again.
   if (sweep_skipped_rows_ < kQuantum) cursor_id_ = 0;
   sweep_position_id_ = 0;
   sweep_skipped_rows_ = 0;
@@ -107,7 +120,7 @@ void NewEventCursor::end_sweep(Timestamp now) {
 
 void NewEventCursor::pause_sweep(Timestamp now) {
   const auto rows = static_cast<int>(std::min<std::size_t>(std::exchange(sweep_rows_since_pause_, 0), 1U << 24));
-  const int halvings = tail_fills_claims_ ? 0 : sweep_pause_halvings_;  // sweeps must not take the time of a busy tail
+  const int halvings = tail_fills_claims_ ? 0 : sweep_pause_halvings_;  // A busy tail needs the time.
   sweep_paused_until_ = now + kSweepPacing.pause_after(kAssumedScanTimePerRow * rows) / (1 << halvings);
 }
 
@@ -116,7 +129,7 @@ std::size_t NewEventCursor::claim_hinted_aggregates(Rows& rows, std::size_t most
   std::size_t taken = 0;
   while (!settled_event_hints_.empty() && taken < most) {
     const std::size_t run = rows.follow(settled_event_hints_, cursor_id_, most - taken);
-    if (run < most - taken) settled_event_hints_.pop_back();  // else there may be more of it
+    if (run < most - taken) settled_event_hints_.pop_back();  // Otherwise its aggregate may have more.
     taken += run;
   }
   return taken;

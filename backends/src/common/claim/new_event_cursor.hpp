@@ -27,12 +27,12 @@ namespace waybill::backends {
 /// dropped.
 class NewEventCursor {
  public:
-  static constexpr std::size_t kQuantum = 1000;  ///< rows a claim passes over per walk: about 3 ms
+  static constexpr std::size_t kQuantum = 1000;  ///< The most blocked rows that a walk skips: about 3 ms of work.
 
   struct Walk {
-    bool at_end{false};       ///< there is no further row
-    std::size_t walked{0};    ///< rows passed over
-    std::int64_t last_id{0};  ///< where the walk stopped
+    bool at_end{false};       ///< There is no further row.
+    std::size_t walked{0};    ///< How many blocked rows were skipped.
+    std::int64_t last_id{0};  ///< The id at which the walk stopped.
     std::size_t taken{0};
   };
 
@@ -74,22 +74,22 @@ class NewEventCursor {
   void pause_sweep(Timestamp now);
   void claim_after_cursor(Rows& rows, Timestamp now, std::size_t most);
 
-  std::int64_t cursor_id_{0};  ///< 0: no cursor
+  std::int64_t cursor_id_{0};  ///< It is 0 while the cursor is not set.
   std::int64_t resume_id_{0};
-  std::int64_t sweep_position_id_{0};
+  std::int64_t sweep_position_id_{0};  ///< The id after which the running sweep continues, or 0 if none runs.
   std::size_t sweep_skipped_rows_{0};
-  std::size_t sweep_rows_since_pause_{0};  ///< rows walked that it has not rested for
+  std::size_t sweep_rows_since_pause_{0};  ///< The skipped rows that determine the length of the next pause.
   Timestamp sweep_paused_until_{};
   Timestamp swept_at_{};  ///< The time of the last part of a sweep, or at which the cursor was set.
   Timestamp last_claim_time_{};
-  bool tail_fills_claims_{false};                  ///< as of the last take()
-  std::vector<std::int64_t> settled_event_hints_;  ///< ids of settled events whose aggregates may move
+  bool tail_fills_claims_{false};                  ///< In the last take(), the tail filled all the room left.
+  std::vector<std::int64_t> settled_event_hints_;  ///< The hints that are still to be followed.
   bool has_more_rows_{false};
   bool is_sweep_requested_{false};
-  bool is_running_requested_sweep_{false};  ///< the running one, by sweep_again()
-  bool has_sweep_found_event_{false};       ///< the running one has taken an event
+  bool is_running_requested_sweep_{false};  ///< sweep_again() has asked for the running sweep.
+  bool has_sweep_found_event_{false};       ///< The running sweep has claimed an event.
   int sweep_pause_halvings_{0};
-  bool may_rows_have_changed_{false};  ///< since the last walk from the first row began
+  bool may_rows_have_changed_{false};  ///< note_change() was called since a walk last began at the first row.
 };
 
 }  // namespace waybill::backends

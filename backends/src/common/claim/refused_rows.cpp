@@ -1,6 +1,11 @@
 // Implements RefusedRows, which keeps an outbox row that the database refuses to update (because of a constraint or a
 // trigger, say) from holding up the others. A refused batch is halved until the row is found. Claims then skip that
 // row, and try it again from time to time.
+//
+// The store's RefusedRowState connects this class with the claims: `ids` are the rows that they must skip, and
+// `written` are the rows that the last claim tried to update. One refused row is also recorded in a metadata entry, so
+// that `doctor` can report it from another process. An "adopted" table is an application's existing table, which deals
+// with most refusals itself (adopted_show.cpp).
 
 #include "common/claim/refused_rows.hpp"
 
@@ -76,6 +81,8 @@ ClaimRequest RefusedRows::begin_claim(ClaimRequest request) {
   return request;
 }
 
+// After a claim that succeeded, doubles a reduced claim size if the claim filled it, and otherwise lifts the limit.
+// While rows are skipped, it tells the relay to come back for their next try.
 void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
   const bool was_cut = claim_limit_ < request.limit && result.events.size() == claim_limit_;
   result.more = result.more || was_cut;
@@ -85,6 +92,8 @@ void RefusedRows::end_claim(const ClaimRequest& request, ClaimResult& result) {
   result.rescan_in = std::min<Duration>(result.rescan_in.value_or(kRefusedRowRetryInterval), kRefusedRowRetryInterval);
 }
 
+// A claim chooses its own rows, so it can't be split like a list. After a refusal this returns no events, and either
+// skips the one suspect row or halves the size of the next claim, until one suspect is left.
 ClaimResult RefusedRows::claim(const ClaimRequest& request) {
   if (is_adopted_) return writes_.claim(request);  // The ids of its new rows do not outlast a rollback.
   if (scope_of(request) == ClaimRestriction::Scope::listed) return claim_listed(request);
@@ -107,6 +116,8 @@ ClaimResult RefusedRows::claim(const ClaimRequest& request) {
   return result;
 }
 
+// Claims the ids that the request lists. Such a list can be halved, so the statuses are only there for
+// write_bisecting().
 ClaimResult RefusedRows::claim_listed(const ClaimRequest& request) {
   release_for_retry();
   std::vector<std::int64_t> ids = request.restriction->ids;
@@ -140,7 +151,8 @@ ExchangeResult RefusedRows::exchange(std::span<const Settlement> settlements, co
   // The claim is left to the next call: if it failed here, the caller would not learn what was settled.
   result.claimed.more = true;
   result.settled = settle(settlements);
-  // A store may have committed the settlements before its claim was refused.
+  // A store may have committed the settlements before its claim was refused. Repeating them then gives `fenced`, which
+  // is corrected if the row has the settlement's version and the status that it leads to.
   auto status = result.settled.begin();
   for (const Settlement& one : settlements) {
     if (*status == SettleStatus::fenced) {
@@ -209,7 +221,8 @@ std::vector<ExpiredLease> RefusedRows::expired(
   return leases;
 }
 
-// Each refusal is an error in the server's log, so only one row is tried at a time until one gets through.
+// Lets claims see some skipped rows again, at most once a second. Each refusal is an error in the server's log, so it
+// begins with one row, and doubles the number for as long as none is refused.
 void RefusedRows::release_for_retry() {
   if (retry_queue_.empty() && retrying_ids_.empty()) return;
   const SteadyTime now = std::chrono::steady_clock::now();

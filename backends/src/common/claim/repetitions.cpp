@@ -43,6 +43,8 @@ std::string unused_event_number(Statements& upkeep, std::string_view number, std
   }
 }
 
+/// Renumbers a claimed repetition and ends it without a delivery. It is cancelled if its content equals that of the
+/// archived event. Otherwise it becomes dead, and is added to `claimed.dead`.
 void resolve_archived_duplicate(Table& table, Event event, ClaimResult& claimed) {
   const std::string number = unused_event_number(table.upkeep(), event.event_no, event.id);
   table.upkeep().named("renumber").add(number).add_id(event.id).run();
@@ -91,6 +93,8 @@ std::vector<Event> with_duplicates_cancelled(Table& table, std::vector<Event> ev
   return events;
 }
 
+// Copies a row to the archive, under a free number or id if its own is taken there. The statement takes those two as
+// parameters, and {others} lists the columns after them.
 void archive_apart(Statements& upkeep, std::int64_t id) {
   constexpr std::string_view kRenamed = "id, event_no, ";
   std::string number = first_text(upkeep.named("number_of_row").add_id(id)).value_or("");

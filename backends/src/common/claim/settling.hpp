@@ -56,8 +56,10 @@ auto settle_with_fallback(Transaction transaction) {
 
 using SettlementPointers = std::span<const Settlement* const>;
 
-/// Records the settlements in the order of their addresses in `order`, and returns their statuses. Neighbours with
-/// equal keys form a run of at most `longest(first)`. `record` returns false if it did not change every row of its run.
+/// Records the settlements, and returns a status for each. `order` points to the elements of `settlements`, in the
+/// order in which they are to be written. Neighbours there with the same statement_key() form a run, whose length is at
+/// most `longest` of its first settlement. `record` writes one run, and returns false if it did not change every row. A
+/// run of one is then `fenced`, and a longer one throws SomeSettlementsFenced.
 template <class Longest, class Record>
 std::vector<SettleStatus> settle_in_runs(std::span<const Settlement> settlements, SettlementPointers order,
                                          Batching batching, Longest longest, Record record) {

@@ -40,6 +40,7 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
 
   std::vector<const Completion*> to_write;
   statuses.assign(events.size(), SettleStatus::locked);
+  // Decides the events with this id that are still undecided, which the initial status `locked` stands for.
   const auto set_status = [&](std::int64_t id, const auto& status_of) {
     const auto [first, last] = std::equal_range(ids.begin(), ids.end(), id);
     for (auto one = first; one != last; ++one) {
@@ -47,6 +48,9 @@ std::vector<const Completion*> lock_new_rows(Table& table, std::span<const Compl
       if (statuses[at] == SettleStatus::locked) statuses[at] = status_of(events[at]);
     }
   };
+  // The columns are: 0 id, 1 event_no, 2 status, 3 whether the row is still a new event, and 4 version. The fingerprint
+  // of number and version shows whether it is the row that was delivered. An id may be listed twice, and is written
+  // once.
   visit_rows(table.rows(), "lock_unclaimed", ids, [&](const Statement& row) {
     bool is_new = row.integer(3) != 0;
     bool has_succeeded = row.integer(2) == static_cast<std::int64_t>(Status::succeeded);
@@ -110,6 +114,9 @@ bool is_claim_allowed(Statements& statements, const ClaimRequest& request) {
   return restriction->allows(note.value_or(""));
 }
 
+// The query's columns are the id, the aggregate's type and id, and a due time. It returns rows of three kinds: one with
+// a time gives the first due time of retries or of scheduled events, one with an aggregate is an unfinished event that
+// blocks that aggregate, and one with only an id is a new event.
 NewEvents read_new_events(Statement& list, const NewEventsRequest& request) {
   NewEvents found;
   for (const Query row(list.streamed()); row->next();) {
@@ -150,7 +157,8 @@ UnclaimedEvents read_rows(Table& table, std::span<const std::int64_t> ids, std::
 std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, std::span<const Completion> events,
                                         const RollupCursor& rollup_cursor) {
   Statements& statements = table.rows();
-  const std::int64_t cursor = rollup_cursor ? rollup_cursor() : 0;  // A purge takes that lock before any row's, too.
+  // This locks out rollups. It comes before the rows' locks, in the same order as in a purge.
+  const std::int64_t cursor = rollup_cursor ? rollup_cursor() : 0;
   std::vector<SettleStatus> statuses;
   const std::vector<const Completion*> to_write = lock_new_rows(table, events, statuses);
   if (to_write.empty()) return statuses;
@@ -161,6 +169,7 @@ std::vector<SettleStatus> complete_rows(Table& table, std::string_view update, s
     add_to_counter(statements, "purged", std::ssize(to_write));
     return statuses;
   }
+  // Events with the same two times share an UPDATE.
   for (auto next = to_write.begin(); next != to_write.end();) {
     const Completion& first = **next;
     const auto end = std::find_if(next, to_write.end(), [&](const Completion* one) {

@@ -1,5 +1,9 @@
 // Implements OptionRules, which reconciles the options in a store's URL with the rules that are kept in the store.
 // Settings such as `max_events` can be given in both places, and all processes must agree on them.
+//
+// An option is "requested" if the URL names it or its value is not the default. Only `init` turns requested options
+// into rules. Each rule records its origin: the `url` of an `init` without a preset, a `preset`, an `init` with a
+// preset, or a `command` such as `waybill rules`.
 
 #include "common/rules/option_rules.hpp"
 
@@ -49,6 +53,9 @@ RuleValues OptionRules::requested_values_under(const StoreRules& rules) const {
   return requested;
 }
 
+// Returns the rules with what an `init` has requested. An option may replace a rule that came from a URL, and if this
+// `init` names a preset, any rule but one from a command. A store with a preset records all requested options. One
+// without records only those whose rules are of the binding kind, and there the default value removes the rule.
 StoreRules OptionRules::rules_after_opening(StoreRules rules, const StoreTraits& traits, Timestamp now) const {
   if (!is_init_) return rules;
   const bool has_preset = !preset_.empty() || rules.find("preset") != nullptr;
@@ -69,6 +76,8 @@ StoreRules OptionRules::rules_after_opening(StoreRules rules, const StoreTraits&
   return rules;
 }
 
+// Reads the rules, and stores the changes of an `init` with a compare-and-swap, which is repeated if another process
+// has changed them meanwhile. Returns nullopt if the rules can't be read, unless a preset has to be stored.
 std::optional<StoreRules> OptionRules::read(OpenStore& store, StoreTraits traits,
                                             const std::function<Timestamp()>& now) const {
   if (is_init_ && !preset_.empty() && notes::kApplicationsOutbox.exists(store)) traits.has_existing_table = true;

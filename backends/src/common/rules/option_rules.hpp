@@ -40,8 +40,7 @@ class OptionRules {
   [[nodiscard]] RuleValues resolve(const StoreRules& rules, const LogSink& log) const;
 
   RuleValues url_values_;
-  RuleValues
-      requested_options_{};  ///< The options of `url_values_` that were given explicitly or differ from their defaults.
+  RuleValues requested_options_{};  ///< The options that were named, or differ from their defaults.
   std::string preset_;
   bool is_init_;
   LogSink log_;

@@ -16,7 +16,8 @@ using AddedColumns = std::vector<TableFacts::Column>;
 
 constexpr std::string_view kColumnHasValueSql = "SELECT 1 FROM biz_outbox_event WHERE id = ? AND {column} IS NOT NULL";
 
-/// A generated column has no values of its own.
+/// Returns the table's columns that are not Waybill's. Generated ones are left out, since they have no values of their
+/// own.
 AddedColumns added_columns(Statements& statements, const std::string& table) {
   std::vector<std::string> known = split_comma_list(kEventColumns);
   if (const TableModel* model = known_table(table)) {
@@ -41,6 +42,8 @@ AddedColumns columns_that_archive_lacks(Statements& statements, const std::strin
   return lacking;
 }
 
+// Returns statements like `upkeep` whose list of columns includes the added ones, or nullopt if there are none. If the
+// archive lacks such a column, it throws if one of the rows `ids` has a value there.
 std::optional<Statements> with_added_columns(Statements& upkeep, std::span<const std::int64_t> ids) {
   const AddedColumns added = ids.empty() ? AddedColumns{} : added_columns(upkeep, upkeep.texts().table);
   if (added.empty()) return std::nullopt;

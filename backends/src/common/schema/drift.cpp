@@ -1,5 +1,9 @@
 // Finds schema drift: it compares the columns and keys of Waybill's tables in a database with those that `waybill init`
 // would create, and notes which differences lose or delay events.
+//
+// `real` is a table, column or key as the database has it, and `wanted` is the same as parsed from the migrations.
+// `repaired` begins as a copy of the real column, and gets only the changes that are needed, so that a column which the
+// user has widened stays wide. The last argument of add_problem() says whether the problem loses or delays events.
 
 #include "common/schema/drift.hpp"
 
@@ -58,7 +62,8 @@ void compare_defaults(const ColumnShape& wanted, ColumnDrift& drift) {
     repaired.not_null = true;
     add_problem(drift, "NULL allowed", loses_or_delays_events);
   }
-  // The user may choose the default number of attempts, but not the initial status or the zone of the times.
+  // Most columns only need some default: the user may choose the number of attempts, for example. But the default must
+  // be Waybill's for the status, for `deleted`, and where it is an expression, which decides the zone of the times.
   const bool is_fixed = can_hide_row_from_relays(real.name) || wanted.default_value.starts_with('(');
   if (!wanted.default_value.empty() &&
       (is_fixed ? !are_equivalent_expressions(real.default_value, wanted.default_value) : real.default_value.empty())) {
@@ -114,6 +119,8 @@ bool can_substitute_for_key(const KeyShape& real, const KeyShape& wanted) {
          std::equal(wanted.columns.begin(), wanted.columns.begin() + needed, real.columns.begin());
 }
 
+/// Adds a KeyDrift unless the table has a key of that name that serves. It counts as losing or delaying events if the
+/// key is an index by which relays search the event table's status, or if nothing else keeps event numbers unique.
 void compare_key(Statements& statements, const KeyShape& wanted, bool is_archive, TableDrift& table) {
   const KeyShape* real = table.real.key(wanted.name);
   if (real != nullptr && can_substitute_for_key(*real, wanted)) return;
@@ -162,6 +169,8 @@ bool are_equivalent_expressions(std::string_view one, std::string_view other) {
   return normalized(one) == normalized(other);
 }
 
+// Compares the table and then its archive. It also checks whether the table's auto-increment counter has fallen behind
+// the archive's highest id, as after a TRUNCATE, so that new events would get the ids of archived ones.
 std::vector<TableDrift> drift_of(Statements& statements, const DriftCheckRules& rules, const std::string& table) {
   const std::string archive = table + "_archive";
   // The archive is read first, since the table's last id can only rise meanwhile.

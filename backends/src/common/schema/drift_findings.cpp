@@ -1,4 +1,8 @@
 // Reports what other programs have changed in waybill's tables, or wrongly write into them.
+//
+// The first part turns schema drift (drift.hpp) into findings with advice. The second samples the newest rows for
+// mistakes of their writers: aggregate ids that were bound as floats, and event ids that the writers assign themselves.
+// Such ids, Snowflake ids for example, have a time in their high bits, so they are huge and far apart.
 
 #include <algorithm>
 #include <map>
@@ -117,7 +121,8 @@ std::string_view decimals_of(std::string_view id) {
   return is_digits(rest.substr(0, rest.find("e+"))) ? rest : std::string_view{};
 }
 
-// If other ids of the type have real decimals, such as the version 2.1 beside 2.0, the decimals are intended.
+// Warns of an aggregate id such as `7.0` or `1.0e+15`, which a driver makes by binding an integer as a float. If other
+// ids of the same type have real decimals, such as the version 2.1 beside 2.0, the decimals are intended.
 void add_float_id_finding(Statements& statements, std::vector<Finding>& findings) {
   std::map<std::string, std::string> examples;  // By aggregate type; empty where decimals are intended.
   const std::string_view text = statements.text("newest_rows");
@@ -140,6 +145,7 @@ void add_float_id_finding(Statements& statements, std::vector<Finding>& findings
 }
 
 constexpr std::uint64_t kMinWriterAssignedId = std::uint64_t{1} << 40U;
+/// A Snowflake id ends in a counter of 12 bits, so ids from different processes or milliseconds usually differ by more.
 constexpr std::uint64_t kMinSnowflakeIdGap = 4096;
 
 struct RowWithWriterAssignedId {
@@ -161,8 +167,9 @@ std::vector<RowWithWriterAssignedId> rows_with_writer_ids(Statements& statements
   return rows;
 }
 
-/// Finds a writer that leaves its ids to the database beside writers that give Snowflake ids. Two of those follow each
-/// other only if one process made them in one millisecond.
+/// Finds a writer that leaves its ids to the database beside writers that assign Snowflake ids. A large gap between two
+/// ids shows a Snowflake id. Two consecutive ids from different sources, or more than a second apart, show the
+/// database's counter, since Snowflake ids are consecutive only if one process made them in one millisecond.
 std::optional<Finding> mixed_ids_finding(const std::vector<RowWithWriterAssignedId>& rows) {
   const auto own = std::adjacent_find(rows.begin(), rows.end(), [](const auto& later, const auto& one) {
     return later.id - one.id >= kMinSnowflakeIdGap;
@@ -221,8 +228,9 @@ std::vector<Finding> own_writer_findings(Statements& statements, const DriftChec
   return findings;
 }
 
-// Only ids that contain a time are checked, which are huge and far apart; beside the database's own ids, `put` may have
-// set any create_time. Times that differ by much were set explicitly, or are in different zones.
+// Warns if an event has a lower id than an earlier event of its aggregate, since ids decide the order of delivery. Only
+// ids that writers have assigned are checked: beside the database's own ids, `put` may have set any create_time. Times
+// that differ by a minute or more are ignored, because they were set explicitly or are in different zones.
 Finding id_order_finding(Statements& statements) {
   constexpr std::chrono::minutes kLargestSkew{1};
   // NOW() leaves the fraction out, so its time can't be compared with one that has it.

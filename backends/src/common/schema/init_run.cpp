@@ -1,5 +1,9 @@
 // Implements InitRun, which carries out one run of `waybill init` in any SQL dialect and reports each change. In a dry
 // run it only lists the changes.
+//
+// A dry run takes the same path as a real one, through a Driver that runs only queries and adds a line to dry_run_plan_
+// for each statement that it is asked to execute. "Drift" is what differs between an existing table and its definition
+// in the migrations (drift.hpp).
 
 #include "common/schema/init_run.hpp"
 
@@ -37,7 +41,8 @@ class NullStatement final : public Statement {
   void close_rows() noexcept override {}
 };
 
-// A table that the dry run only pretended to create reads as empty. A test for its existence still fails.
+// Prepares a query for real, and turns any other statement into one that does nothing. A table that the dry run only
+// pretended to create reads as empty. But a query with LIMIT 0, which tests whether a table exists, still fails.
 std::unique_ptr<Statement> prepare_for_dry_run(const Driver& real, const std::string& sql) {
   if (!sql.starts_with("SELECT") && !sql.starts_with("SHOW")) return std::make_unique<NullStatement>();
   try {
@@ -119,6 +124,9 @@ void InitRun::change(std::string_view verb, const std::string& what, const std::
   report(verb, what);
 }
 
+// Repairs the drift of one table as far as that is possible without guessing, and reports each change. The rest is
+// logged, except that a missing key which can't be created makes bring_up_to_date() throw at its end. Other missing
+// keys are left to that function, which creates them with the other missing parts.
 void InitRun::mend(TableDrift drift, const Steps& steps) {
   if (drift.is_application_owned) return;
   const std::string& table = drift.real.name;
@@ -152,7 +160,8 @@ void InitRun::mend(TableDrift drift, const Steps& steps) {
                         ", its archive's highest");
 }
 
-// Repairs an existing table first, as the migrations need its columns. An unrelated table is left alone.
+// Repairs an outbox that exists before the first `init`, since the migrations need its columns. If a column can't be
+// repaired, it throws before it changes that table. A table that counts as the application's is left alone.
 void InitRun::adopt(const Steps& steps) {
   for (TableDrift& drift : drift_of(statements(), steps.rules, kOutboxName)) {
     if (drift.is_application_owned) continue;
@@ -181,6 +190,8 @@ void InitRun::extend_archive(const std::string& table, const DriftCheckRules& ru
   }
 }
 
+// `found` is the database's schema version, or 0 if it has none. What is missing is listed before and after the
+// migrations: the difference is logged as their work, and the rest is created here.
 void InitRun::bring_up_to_date(std::size_t found, const Steps& steps) {
   const std::size_t newest = real_statements_.driver().migrations;
   if (found == 0) adopt(steps);

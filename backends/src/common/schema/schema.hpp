@@ -45,9 +45,10 @@ void make_parts(Statements& statements, const std::vector<MissingPart>& parts, c
 
 /// Returns the parts of a schema script that the database lacks.
 using FindMissingObjects = std::function<std::vector<MissingPart>(const std::string& script)>;
-/// Creates the tables, each within one call of `at_once`, and logs the parts that an existing one had lost. Throws
-/// StorageError `schema` if `chosen` does not fit its table, or its delivery table serves another table. If the jobs'
-/// delivery table can't be created, that is a warning, unless `excuses_jobs` returns true.
+/// Creates the tables, each within one call of `at_once`, by which a dialect can put that work into a transaction. It
+/// logs the parts that an existing table had lost. Throws StorageError `schema` if `chosen` does not fit its table, or
+/// its delivery table serves another table. If the job queue's delivery table can't be created, that is only a warning,
+/// which is left out if `excuses_jobs` returns true.
 void create_delivery_tables(Statements& statements, const std::optional<TableModel>& chosen, const LogSink& log,
                             const FindMissingObjects& missing_of,
                             const std::function<void(const std::function<void()>&)>& at_once,

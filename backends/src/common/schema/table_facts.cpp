@@ -12,6 +12,9 @@
 
 namespace waybill::backends {
 
+// The query table_columns returns: 0 the name, 1 the type, 2 the collation, 3 the maximum length, 4 whether it is
+// nullable, 5 its place in the primary key or 0, 6 whether it is auto-increment, and 7 whether each UPDATE sets it. A
+// server adds 8, the type as a definition spells it, and 9, whether the column is generated.
 TableFacts read_columns(Statements& statements, const std::string& table) {
   TableFacts facts;
   facts.name = table;
@@ -39,6 +42,8 @@ const TableFacts::Column* TableFacts::column(std::string_view wanted) const {
 TableFacts read_facts(Statements& statements, const std::string& table) {
   const Dialect::Traits& traits = statements.driver().dialect->traits();
   TableFacts facts = read_columns(statements, table);
+  // Look for the name in another letter case. If there is no such table either, has_table() is called only so that it
+  // throws if the table is merely hidden from this user.
   if (facts.columns.empty() && traits.exact_table_names) {
     const std::string name = first_text(statements.named("adopted_table_name").add(table)).value_or(table);
     if (name == table)
@@ -46,6 +51,8 @@ TableFacts read_facts(Statements& statements, const std::string& table) {
     else
       facts = read_columns(statements, name);
   }
+  // There is a row for each column of each index: 0 the index's name, 1 whether it is unique, 2 the column, and on
+  // PostgreSQL 3, whether the index is partial.
   for (const Query row(statements.named("table_indexes").add(facts.name)); row->next();) {
     if (row->columns() > 3 && row->integer(3) != 0) {
       facts.partial_indexes.emplace_back(row->text(0));

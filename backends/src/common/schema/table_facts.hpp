@@ -20,8 +20,9 @@ struct TableFacts {
     bool auto_increment{false};  ///< Only servers report it.
     bool auto_updated{false};    ///< MySQL sets the column at each UPDATE.
     std::string definition{};    ///< The type as CREATE TABLE takes it, where that differs from `type`, or else `type`.
-    bool is_copy_of_integer_column{
-        false};                    ///< The column is the copy of an integer column, and may keep those as text.
+    /// The column is in a table of copies (adopted_copies.hpp) and its original holds integers, which it may keep as
+    /// text.
+    bool is_copy_of_integer_column{false};
     std::string json_value_sql{};  ///< For a value within the column's JSON, the SQL that gives its text.
     bool generated{false};         ///< The server computes it. SQLite does not list such columns.
   };

@@ -1,5 +1,9 @@
 // Decides whether a table with one of Waybill's names was created by Waybill or by the application. `waybill init`
 // repairs Waybill's own tables, but does not alter the application's.
+//
+// The evidence is the table's own definition, above all the defaults of its time columns. A schema tool may change
+// those later, so `init` also records the answer in metadata entries ("notes"): kApplicationsTable for a table of the
+// application's, and kMaker for a job queue of Waybill's.
 
 #include "common/schema/table_maker.hpp"
 
@@ -25,8 +29,9 @@ bool has_waybill_time_defaults(const DriftCheckRules& rules, const TableShape& t
   return false;
 }
 
-/// Recognises the reference schema's own CREATE TABLE, by which a table of waybill's may have been replaced after
-/// `init`. No ORM that alters a table gives it such a default.
+/// Recognises a table that was made by the CREATE TABLE of the reference schema, which applications run themselves: its
+/// create_time is a plain DATETIME that defaults to CURRENT_TIMESTAMP. Such a table may have replaced Waybill's after
+/// `init`. No ORM that alters a table gives it that default.
 bool matches_reference_schema(const TableShape& table) {
   const ColumnShape* time = table.column("create_time");
   const ColumnShape* number = table.column("event_no");
@@ -39,6 +44,7 @@ bool matches_reference_schema(const TableShape& table) {
 
 bool is_application_owned(Statements& statements, const DriftCheckRules& rules, const TableShape& table) {
   if (table.columns.empty()) return false;
+  // An archive is the application's if it lacks Waybill's index, and its event table is the application's too.
   if (table.name.ends_with(kArchiveSuffix)) {
     const auto is_ours = [](const KeyShape& key) { return key.name.find("archive_update_time") != std::string::npos; };
     return std::none_of(table.keys.begin(), table.keys.end(), is_ours) &&
@@ -49,8 +55,9 @@ bool is_application_owned(Statements& statements, const DriftCheckRules& rules, 
   if (matches_reference_schema(table) || has_note(statements, notes::kApplicationsTable + table.name) ||
       if_visible([&] { return schema_version(statements) == 0; }))
     return true;
-  // Releases that made no such note converted the application's outbox, and noted the job queue that they had made. A
-  // tool that alters that queue keeps the id's auto-increment.
+  // The store was initialised, and no note says that the table is the application's. An outbox is then Waybill's, since
+  // releases that wrote no such note converted the application's. A job queue is Waybill's only if kMaker says so and
+  // its id is still auto-increment, which a tool that merely alters the table keeps.
   const ColumnShape* id = table.column("id");
   return table.name == kJobsName && !(id != nullptr && id->auto_increment && has_note(statements, notes::kMaker));
 }

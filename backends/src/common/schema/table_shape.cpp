@@ -1,5 +1,9 @@
 // A small parser of CREATE TABLE, CREATE INDEX and ALTER TABLE statements. It gives a table's columns and keys (its
 // "shape"), so that the migration scripts can be compared with the tables that a database has.
+//
+// The parser has no grammar. A whole bracket is one token, so a statement can be split at its semicolons and commas,
+// and the bracket's content is tokenised again when it is needed. A column's definition is split into clauses at known
+// keywords. All tokens are views of the script, so source_text_of() gives back the text that a run of them covers.
 
 #include "common/schema/table_shape.hpp"
 
@@ -65,7 +69,8 @@ std::string source_text_of(SqlTokens words) {
   return words.empty() ? std::string{} : std::string(words.front().data(), words.back().data() + words.back().size());
 }
 
-/// `choices` must be in lower case, with a blank on both sides of each.
+/// Returns whether the token at `at` exists and is one of the `choices`, in any letter case. Those must be in lower
+/// case, with a blank on both sides of each, as in " primary unique ".
 bool is_one_of(SqlTokens words, std::size_t at, std::string_view choices) {
   return at < words.size() && choices.find(" " + to_lower_ascii(words[at]) + " ") != std::string_view::npos;
 }
@@ -96,6 +101,7 @@ KeyShape parse_key_shape(SqlTokens words, std::string_view name, bool unique) {
 
 /// Returns whether a clause of a column's definition begins at `at`. The previous clause began at `open`.
 bool begins_clause(SqlTokens words, std::size_t at, std::size_t open) {
+  // After these words a keyword continues the clause, as in NOT NULL, DEFAULT NULL, SET NULL, ALWAYS AS and BY DEFAULT.
   if (is_one_of(words, at - 1, " not default set always by ") && at > 1) return false;
   if (is_one_of(words, at, " on "))
     return is_one_of(words, at + 1, " update ") && !is_one_of(words, open, " references ");
@@ -144,6 +150,8 @@ void parse_column_definition(SqlTokens words, TableShape& table) {
   table.columns.push_back(std::move(column));
 }
 
+/// Parses one element of a CREATE TABLE's list, or what follows ALTER TABLE … ADD: a primary key, an index, another
+/// constraint or a column. `has_keys` says whether `[UNIQUE] KEY name (…)` is an index.
 void parse_table_element(SqlTokens words, bool has_keys, TableShape& table) {
   const std::size_t first = is_one_of(words, 0, " constraint ") ? 2 : 0;
   const bool unique = is_one_of(words, 0, " unique ");
@@ -162,6 +170,10 @@ void parse_table_element(SqlTokens words, bool has_keys, TableShape& table) {
   }
 }
 
+/// Adds to `table` what one statement says about it. Words are found by their position in these forms:
+/// - ALTER TABLE table ADD element, where the element has a bracket
+/// - CREATE TABLE … table (elements) options
+/// - CREATE [UNIQUE] INDEX … name ON table (columns)
 void parse_schema_statement(SqlTokens words, bool has_backslash_escapes, TableShape& table) {
   const std::size_t bracket = first_bracket_index(words);
   if (bracket < 3 || bracket == words.size()) return;
@@ -172,7 +184,7 @@ void parse_schema_statement(SqlTokens words, bool has_backslash_escapes, TableSh
     return;
   } else if (is_one_of(words, 1, " table ")) {
     const std::vector<std::string_view> inner = tokens_in_first_bracket(words, has_backslash_escapes);
-    // Only servers, which are the ones that escape, have keys within a table. Elsewhere `key` is a column's name.
+    // Only MySQL, the dialect with backslash escapes, declares indexes within a table. Elsewhere `key` names a column.
     for (const SqlTokens definition : split_tokens(inner, ","))
       parse_table_element(definition, has_backslash_escapes, table);
     table.options = to_lower_ascii(source_text_of(words.subspan(bracket + 1)));
@@ -214,7 +226,8 @@ TableShape parse_table_shape(std::string_view script, const std::string& table, 
   const std::vector<std::string_view> words = tokenize_sql(script, has_backslash_escapes);
   TableShape shape = table_shape_from_tokens(words, table, has_backslash_escapes);
   if (shape.columns.empty() || !shape.columns.front().text.starts_with("LIKE ")) return shape;
-  // LIKE copies the columns of another table without their defaults.
+  // `LIKE other` was parsed as a column named LIKE whose type is the other table. It stands for that table's columns,
+  // without their defaults.
   std::vector<ColumnShape> columns =
       table_shape_from_tokens(words, shape.columns.front().type, has_backslash_escapes).columns;
   for (ColumnShape& column : columns) {

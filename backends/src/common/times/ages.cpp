@@ -1,5 +1,9 @@
 // Keeps the ages of events right when the clock has been wrong, so that retention does not remove them too early.
 // WrongTimesLog records in a metadata entry which spans of time came from a wrong clock.
+//
+// A clock is behind if it shows a time before kEarliestSetClock, or before a time that the store has already seen. Each
+// WrongTimes holds the readings [from, until) of such a clock, and `trusted_from`, the time that it must reach to be
+// right again. Once it has, start_ages() gives the events that were finished in that range the current time.
 
 #include "common/times/ages.hpp"
 
@@ -13,6 +17,7 @@
 namespace waybill::backends {
 namespace {
 
+// A range is recorded this far beyond the clock's reading, so that a wrong clock causes one write a day.
 constexpr Duration kRangeRecordedAhead = std::chrono::hours{24};
 constexpr std::size_t kMaxWrongClockRanges = 64;
 
@@ -37,6 +42,9 @@ std::string format_wrong_clock_ranges(const std::vector<WrongTimes>& all) {
 constexpr Note<std::vector<WrongTimes>> kWrongClockEntry{"wrong times", parse_wrong_clock_ranges,
                                                          format_wrong_clock_ranges};
 
+/// Returns the creation time of the oldest event that matches the filter. `first` is the create_time of the one with
+/// the lowest id. If that lies in the future, it would hide how long the others have waited, so the first event whose
+/// time has passed is considered too.
 std::optional<Timestamp> oldest_credible_create_time(std::optional<Timestamp> first, EventFilter filter,
                                                      IEventRepository& store,
                                                      const CreateTimeCorrector& corrected_create_time) {
@@ -60,6 +68,8 @@ void WrongTimesLog::learn(std::optional<Timestamp> time) {
   latest_known_time_ = std::max(latest_known_time_, time.value_or(latest_known_time_));
 }
 
+// Makes sure that a recorded range covers `now` if the clock is behind. It adds a range for each known time that the
+// clock has not reached, unless there is one, and then widens all ranges whose `trusted_from` still lies ahead.
 void WrongTimesLog::note(Timestamp now) {
   const Timestamp soon = now + kHarmlessClockStep;
   if (soon >= latest_known_time_ && soon < recorded_until_) return learn(now);

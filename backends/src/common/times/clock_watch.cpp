@@ -1,5 +1,9 @@
 // Implements ClockWatch, which restarts stored leases and retry times (both called "waits") when the clock is set. A
 // wait is stored as the time at which it ends, so a step of the clock would otherwise stretch it or cut it short.
+//
+// After a step back, a wait seems to have begun in the future, and it is restarted now with its original length. After
+// a step forward, the leases that still held get back the time that they had left. Each StatusScan (`round`) covers the
+// waits of one status. While its `passes` is above 0, all of them are read, and otherwise only samples.
 
 #include "common/times/clock_watch.hpp"
 
@@ -79,7 +83,8 @@ std::vector<ExpiredLease> ClockWatch::expired(WaitRows& rows, std::size_t limit)
   return leases;
 }
 
-// A step forward would end all leases while their owners are still delivering.
+// Extends the leases that held before a step forward, which would otherwise end while their owners are still
+// delivering. Returns whether there were any, in which case the expired leases must be listed again.
 bool ClockWatch::extend_leases_after_step(WaitRows& rows, const ClockReading& clock) {
   bool any = false;
   WaitIndexPosition place;
@@ -119,6 +124,8 @@ std::size_t ClockWatch::check_all(WaitRows& rows, StatusScan& round, Timestamp n
   return restarted;
 }
 
+// Checks the waits that end last, where a step back shows first, and then the next few of a rotation through the rest.
+// Returns how many it has restarted.
 std::size_t ClockWatch::check_sample(WaitRows& rows, StatusScan& round, Timestamp now) {
   const std::vector<StoredWait> farthest = rows.read(round.status, now, {}, kSampleRows);
   const std::size_t restarted = restart_future_waits(rows, farthest, now);
@@ -128,6 +135,8 @@ std::size_t ClockWatch::check_sample(WaitRows& rows, StatusScan& round, Timestam
   return restart_future_waits(rows, in_turn, now);
 }
 
+// Counts the waits that began in the future, and the events in progress that were claimed in the future. The latter are
+// left out if `lifted` is set, which says that claims are dated ahead on purpose, to keep the order of a replay.
 std::size_t ClockWatch::count_ahead(WaitRows& rows, bool lifted) {
   std::size_t count = 0;
   for (const Status status : {Status::in_progress, Status::failed, Status::pending}) {

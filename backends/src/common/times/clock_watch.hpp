@@ -56,8 +56,8 @@ class ClockWatch {
  public:
   static constexpr std::size_t kSampleRows = 16;     ///< The rows of one read while no step is suspected.
   static constexpr std::size_t kWaitsPerPage = 200;  ///< The rows of any other read, and of one transaction.
-  static constexpr std::size_t kMaxWaitsPerCheck =
-      20000;  ///< Per status and check, so that delivery goes on meanwhile.
+  /// One check reads at most this many waits of each status, so that delivery goes on meanwhile.
+  static constexpr std::size_t kMaxWaitsPerCheck = 20000;
 
   /// `clock` is the store's clock, or nullptr if the store uses its server's.
   explicit ClockWatch(const IClock* clock, LogSink log = {});

@@ -20,6 +20,8 @@ bool is_of_type(const TableFacts::Column& column, const std::string& type) {
 
 }  // namespace
 
+// The job queue has the zone of Waybill's own tables. Any other table has the zone that its mapping names, or else the
+// store's time_zone option, or else the default of the product whose layout it has.
 std::shared_ptr<const TimeZone> configured_zone(const Driver& driver, const TableModel& model) {
   if (is_message_table(model)) return driver.event_tables_zone ? driver.event_tables_zone : TimeZone::find("UTC");
   std::string said = model.time_zone;
@@ -117,12 +119,17 @@ ServerColumnTimes::ServerColumnTimes(Statements& statements, const TableModel& m
 
 bool ServerColumnTimes::is_zoneless(const Column& column) const { return is_of_type(column, types_.zoneless); }
 
+// Returns SQL that guesses the unit of a count since 1970 from its size, and picks the expression for seconds,
+// milliseconds, microseconds or nanoseconds. The first two bounds are the year 5138 in one unit and 1973 in the next.
+// The third is the end of the year 9999 in microseconds.
 std::string ServerColumnTimes::sql_by_time_unit(const std::string& count, const std::array<std::string, 4>& in_unit) {
   return "CASE WHEN " + count + " < 100000000000 THEN " + in_unit[0] + " WHEN " + count + " < 100000000000000 THEN " +
          in_unit[1] + " WHEN " + count + " < 253402300800000000 THEN " + in_unit[2] + " ELSE " + in_unit[3] + " END";
 }
 
-// MySQL does not let a statement read the table that it changes, so the samples were taken at the opening.
+// Returns SQL for a number whose size shows the unit in which an integer time column is to be written. It is the first
+// positive value from that column or one of the same type: in the row `t` if `in_row` is set, or else in a sample of
+// the table. MySQL does not let a statement read the table that it changes, so the constructor took the samples.
 std::string ServerColumnTimes::sample_of(std::string_view name, bool in_row) const {
   std::string sample = "COALESCE(";
   for (const Column* one : columns_in_same_format(name)) {

@@ -22,6 +22,8 @@ std::optional<Timestamp> latest_change_up_to(Table& table, std::int64_t id) {
   return first_time(table.rows().named("latest_change").add_id(id));
 }
 
+/// Returns the latest time that the table shows to have passed, by its newest events and by the last one that was
+/// removed.
 std::optional<Timestamp> latest_change_of(Table& table) {
   const std::optional gone = last_removed_position(table.rows()).time;
   return std::max({latest_change_up_to(table, std::numeric_limits<std::int64_t>::max()), table.latest_change(), gone});
@@ -68,7 +70,8 @@ void EventAgeCorrector::before_settling(const char* doing, std::span<const Settl
   before_claim(doing);
   const auto finishes = [](const Settlement& one) { return one.command == Command::succeed || one.cancel_if_dead; };
   if (std::none_of(settlements.begin(), settlements.end(), finishes)) return;
-  // All the newest events may have been written under the wrong clock.
+  // The newest events may all have been written under the wrong clock, so the time is also read near an event that is
+  // being finished, which may be older.
   if (!has_read_delivered_time_)
     log_.learn(
         store_.guarded(doing, [&] { return latest_change_up_to(store_.table(), settlements.front().token.id); }));
@@ -93,6 +96,9 @@ void EventAgeCorrector::start_ages() {
   });
 }
 
+// Counts the events that are old enough to be removed. Those that were finished under a wrong clock are about to get
+// the current time from start_ages(), so they are left out unless `before` is later than even that. The number in each
+// wrong range is the difference between the counts up to its two ends.
 std::size_t EventAgeCorrector::count_due(Removal removal, Timestamp before, std::size_t most) {
   const Timestamp now = repository_.now();
   const bool spares = most != 0 && before <= WrongTimesLog::age_start_time(now);

@@ -100,6 +100,7 @@ void apply_posix_tz_rule(std::string_view rule, Timestamp listed_until, ZoneHist
   TextCursor text(rule);
   const auto skip_name = [&] { text.skip("<") ? text.skip_past('>') : void(text.letters()); };
   skip_name();
+  // A TZ string counts offsets westward, so the signs are reversed. Summer time is one hour ahead unless it says more.
   const Duration winter = -parse_tz_rule_time(text).value_or(Duration{0});
   skip_name();
   const Duration summer = -parse_tz_rule_time(text).value_or(-winter - std::chrono::hours{1});
@@ -116,7 +117,12 @@ void apply_posix_tz_rule(std::string_view rule, Timestamp listed_until, ZoneHist
   }
 }
 
-/// Parses RFC 8536: a header and data with 32-bit times, both again with 64 bits, and the rule between newlines.
+/// Parses RFC 8536: a header and data with 32-bit times, both again with 64 bits, and the rule between newlines. Only
+/// the second data block is used.
+///
+/// A header has six counts: 0 UT indicators, 1 standard-time indicators, 2 leap seconds, 3 transitions, 4 local time
+/// types and 5 characters of names. The data begins with the transitions' times, then has one byte for each with the
+/// index of its type (at `kinds`), and then the types, of six bytes each, whose first four are the offset in seconds.
 std::optional<ZoneHistory> read_zone_file(std::string_view bytes) {
   const auto count = [&](unsigned which) { return static_cast<std::uint32_t>(number_at(bytes, 20 + 4 * which, 4)); };
   const auto size = [&](std::uint64_t width) {
@@ -176,6 +182,9 @@ Timestamp TimeZone::to_utc(Timestamp local) const {
   return local - (next == changes_.begin() ? initial_offset_ : std::prev(next)->after);
 }
 
+// Converts to a local time that never runs backwards, for times that the database compares. Where the clocks are set
+// back by an hour, this one runs at half speed from an hour before the change to an hour after it, and so passes
+// through the repeated hour once. from_steady() is the inverse.
 Timestamp TimeZone::to_steady(Timestamp time) const {
   const auto next = std::partition_point(changes_.begin(), changes_.end(),
                                          [&](auto& one) { return one.at + (one.before - one.after) <= time; });

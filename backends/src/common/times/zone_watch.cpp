@@ -1,5 +1,10 @@
 // Implements ZoneWatch, which detects an application that writes its events' times in another time zone than the one in
 // which Waybill reads them. It samples the newest events, and measures by how much their times are off (the "shift").
+//
+// The shift is the writer's UTC offset minus the one that Waybill assumes. A writer to the east has a positive shift,
+// and is easy to see, because its events seem to be created in the future. The events of a writer to the west merely
+// look old, as in a backlog. So a negative shift needs more evidence: that events which can't have waited long are old
+// by just the offset of a real zone.
 
 #include "common/times/zone_watch.hpp"
 
@@ -75,7 +80,8 @@ std::optional<Duration> westward_shift_of_event(const Event& event, Timestamp no
   return *zone - assumed;
 }
 
-// One old event proves nothing, since it may have waited. But a backlog does not delay each by the same hours.
+// Returns the shift if at least three events, claimed over several minutes, all show the same one. One old event proves
+// nothing, since it may have waited. But a backlog does not delay each event by the same hours.
 std::optional<Duration> consistent_westward_shift(std::span<const Event> events, Timestamp now, Duration assumed) {
   std::vector<const Event*> claimed;
   for (const Event& event : events)
@@ -88,7 +94,8 @@ std::optional<Duration> consistent_westward_shift(std::span<const Event> events,
   return apart && std::all_of(claimed.begin(), claimed.end(), agrees) ? shift : std::nullopt;
 }
 
-/// For a zone that is likely anyway, one event is enough: the newest, or one that seems older than earlier ones.
+/// Tests for a shift that is likely anyway, such as that to the server's zone. One event that fits it is enough, if it
+/// is the newest, or if its create_time is well before that of an event with a lower id.
 bool shows_westward_shift(std::span<const Event> events, Timestamp now, Duration shift) {
   for (std::size_t at = 0; at < events.size(); ++at) {
     const Event& event = events[at];
@@ -99,7 +106,8 @@ bool shows_westward_shift(std::span<const Event> events, Timestamp now, Duration
   return false;
 }
 
-/// Detects a due time from NOW() beside a create_time from the column's default.
+/// Returns whether a new event's due time differs from its create_time by just the shift. That happens if a writer sets
+/// the due time to NOW() in its own zone, and leaves create_time to the column's default.
 bool is_due_after_shift(const Event& event, Duration shift) {
   return event.publish_status == Status::pending && !event.last_publish_time && event.next_retry_time &&
          *event.next_retry_time >= event.create_time + shift - kSameStatementTolerance &&
@@ -132,6 +140,11 @@ ZoneWatch::NewestEventsSample ZoneWatch::take_sample() {
   return sample;
 }
 
+// Tries the evidence in the order of its strength:
+// - Events from the future. The server's zone is blamed if it explains them, and otherwise the nearest zone that does.
+//   A lead of only minutes is a wrong clock, and has no zone.
+// - Several claimed events that are all old by the same zone offset.
+// - Unless a zone is configured, single events that fit the two likeliest mistakes: the server's zone, and UTC.
 std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::detect_writer_shift(const NewestEventsSample& sample,
                                                                          std::optional<Timestamp> waiting) {
   const std::vector<Event>& events = sample.newest;
@@ -166,7 +179,8 @@ std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::detect_writer_shift(const N
   return std::nullopt;
 }
 
-// An event that was not there at the last patrol has been written since, whatever its create_time says.
+// Returns the westward shift that all events since the last check have in common. Those were written in the meantime,
+// whatever their create_time says, so a backlog can't explain their age.
 std::optional<ZoneWatch::WriterTimeShift> ZoneWatch::shift_of_arrivals(const NewestEventsSample& sample) const {
   if (!last_check_time_) return std::nullopt;
   std::optional<Duration> common;
@@ -242,7 +256,8 @@ void ZoneWatch::check_new_events() {
 std::optional<Timestamp> ZoneWatch::corrected_create_time(std::optional<Timestamp> created) {
   if (!uses_real_clock_ || !created) return created;
   const Timestamp now = repository_.now();
-  // Right and wrong writers may share a table. One to the east is ahead, or has the whole seconds of NOW().
+  // Right and wrong writers may share a table, so a time is corrected only if it looks wrong itself. One from the east
+  // lies in the future, or has the whole seconds of NOW(). One from the west is old.
   const bool ahead = *created > now + kMinZoneShift;
   const bool may_be_east = ahead || (!times_.has_only_epoch_times() && is_whole_second(*created));
   const bool may_be_west = !times_.has_only_epoch_times() && *created < now - kMinZoneShift;

@@ -1,5 +1,9 @@
 // Brings the stored daily counts of events up to date (a "rollup") in background maintenance. The ids are divided into
 // blocks with saved counts, and only the blocks that may have changed are read again.
+//
+// The daily counts have a row for each day, event type and status. A block (count_blocks.hpp) has the same counts for
+// one range of ids, in the table and its archive together, and all blocks are saved in one metadata entry. Ranges are
+// given in "ranks": ids converted so that they sort as signed numbers, even if the table's ids are unsigned.
 
 #include "common/upkeep/block_rollup.hpp"
 
@@ -88,6 +92,7 @@ class BlockRollup {
   };
 
   void read_daily_counts() {
+    // The columns are: 0 the day, 1 the event type, 2 the status, 3 the count, and 4 how many of those were purged.
     for (const Query row(statements_.named("all_stats")); row->next();) {
       const CountKey key{row->integer(0), row->integer(2), std::string(row->text(1))};
       stored_counts_[key] = row->integer(3);
@@ -96,7 +101,9 @@ class BlockRollup {
     }
   }
 
-  /// The page ends at `last`, or sooner if the table or the archive has more rows than one statement reads.
+  /// Counts the rows from rank `first` on. The page ends at `last`, or sooner if the table or the archive has more rows
+  /// than one statement reads. The query reads both, each with a limit of its own. Its columns are: 0 the id, 1 the
+  /// day, 2 the event type, 3 the status or -1 for a deleted row, and 4 whether the row is archived.
   CountBlock read_page(IdRank first, IdRank last) {
     Statement& query = statements_.named("rows_to_count");
     std::array<std::int64_t, 2> seen{};
@@ -144,6 +151,7 @@ class BlockRollup {
     }
     record_purged(old, parts);
     const std::int64_t gained = rows_read_ - read_before - old.rows;
+    // New rows this far back mean that ids do not rise with time. For a day, audit() then runs without a break.
     if (gained > 0 && old.last < first_recent_rank_)
       state_.random_ids_until_micros = now_micros_ + kAuditIntervalMicros;
     auto place = blocks.erase(blocks.begin() + static_cast<std::ptrdiff_t>(at));
@@ -173,10 +181,12 @@ class BlockRollup {
   void recount_newest_blocks() {
     const std::size_t end = state_.blocks.size() - 1;
     const std::int64_t added = recount_block(end);
+    // Find how far back a late commit is plausible: as many rows as were just added, and at least kMinRowsForMetadata.
     std::int64_t behind = 0;
     for (std::size_t at = end; at-- > 0 && behind < std::max(added, kMinRowsForMetadata);
          behind += state_.blocks[at].rows)
       first_recent_rank_ = state_.blocks[at].last;
+    // Go back until a long enough run of blocks has kept its size.
     std::int64_t unchanged = 0;
     for (std::size_t at = end; at-- > 0 && unchanged < std::max(added / 4, kMaintenancePageRows);) {
       unchanged += state_.blocks[at].rows;
@@ -257,8 +267,8 @@ class BlockRollup {
   KeyCounts recounted_;           ///< The counts of purged events, to which compare_days() adds those of the blocks.
   CountsByDay purged_by_day_;
   CountBlocks state_;
-  IdRank first_recent_rank_{
-      kFirstRank};  ///< A new row in a block that ends before this rank is too far back to be a late commit.
+  // A new row in a block that ends before this rank is too far back to be a late commit.
+  IdRank first_recent_rank_{kFirstRank};
   std::int64_t rows_read_{0};
   bool reached_end_{true};  ///< False if the rollup stopped before the end of the table.
   RollupPlan plan_;

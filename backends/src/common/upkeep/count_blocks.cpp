@@ -18,7 +18,14 @@ constexpr std::size_t kChecksumDigits = 16;
 
 std::string checksum_of_blocks(std::string_view words) { return detail::hex_digits(detail::fnv1a(words)); }
 
-/// Returns the first of the two neighbours that are smallest for their distance from the places that change.
+/// Returns the index of the first of the two neighbours that are best merged. A block is recounted as a whole, so
+/// blocks should stay small where changes are expected. The pair with the fewest rows in relation to its distance from
+/// the nearest such place is chosen. The distance is in rows, and the places are:
+/// - the table's end, where new events arrive;
+/// - the first finished event, where a purge begins, if the pair has finished events;
+/// - the first unfinished event, where delivery goes on, if the pair has unfinished ones. This distance counts only
+///   unfinished events, and is scaled up to the table's size.
+/// An empty block is merged first, and the last block never is.
 std::size_t cheapest_merge(const std::vector<CountBlock>& blocks) {
   double rows = 0, unfinished = 0;
   for (const CountBlock& block : blocks) {
@@ -47,7 +54,10 @@ std::size_t cheapest_merge(const std::vector<CountBlock>& blocks) {
 
 bool CountKey::is_finished() const { return is_final(static_cast<Status>(status)); }
 
-// The entry's numbers go into the daily counts without being checked against the table, so it ends in a checksum.
+// The entry has four numbers for the whole state, and then the blocks; to_note() shows the order. A block is four
+// numbers and the number of its counts. A count is a day, a status, an event type, its number of events, and the day's
+// purged events. These go into the daily counts without being checked against the table, so the entry ends in a
+// checksum.
 CountBlocks CountBlocks::from_note(std::string_view note) {
   const std::string_view text = note.substr(0, note.size() - std::min(note.size(), kChecksumDigits));
   if (note.substr(text.size()) != checksum_of_blocks(text)) return {};

@@ -1,6 +1,12 @@
 // Implements RemovableRowFinder, which finds the finished events that are old enough to be archived or purged ("due"
 // here). It walks the table by primary key, and remembers the oldest finish time in each range of keys so that it can
 // skip ranges with nothing due.
+//
+// The ranges are saved in a metadata entry between two walks. A "page" is the rows that one statement reads. A "window"
+// is a run of consecutive pages, whose due keys are collected and then removed in batches. A due row may still not be
+// removable, because a subscription needs it or it is locked. A RemovalScope says where to look: `{}` is everywhere,
+// `{keys, false}` is only that range of the table, and `{std::nullopt}` is only what a purge deletes besides, such as
+// the archive.
 
 #include "common/upkeep/removable_row_finder.hpp"
 
@@ -38,11 +44,14 @@ KeyBound key_of_row(const Statement& row, std::size_t columns) {
 
 }  // namespace
 
+// A key_column_count_ of 0 means that the table's key can't be searched by ranges, so the whole table is searched.
 bool RemovableRowFinder::has_any(Removal removal, Timestamp before) {
   begin(removal, before);
   return is_walking_ = key_column_count_ != 0 ? find_due_window() || can_remove({std::nullopt}) : can_remove({});
 }
 
+// A batch is the range of keys that covers the window's next `limit` due rows. Batches are tried until one removes
+// something. After the last window, a purge goes on to the archive.
 std::size_t RemovableRowFinder::remove_next_batch(Removal removal, Timestamp before, std::size_t limit,
                                                   const Remove& remove) {
   // The flag is cleared first, so that the call after an exception begins a new walk.
@@ -129,6 +138,8 @@ void RemovableRowFinder::begin(Removal removal, Timestamp before) {
   ranges_.assign(1, {});
 }
 
+// The entry has, for each range but the last, the type and value of each column of its last key, its number of rows,
+// and its oldest finish time.
 void RemovableRowFinder::load() {
   saved_text_ = (notes::kDueRanges + operation_name()).read(repository_);
   ranges_.clear();
@@ -168,6 +179,9 @@ void RemovableRowFinder::save() {
   saved_text_ = std::move(text);
 }
 
+// Reads the first `size` rows within `keys`. The query returns the key's columns and then the finish time, which is
+// NULL for an unfinished row. Such a row can only finish from now on, so the range's `oldest` begins as the time of
+// this walk. If the page is full, its range ends at its last row.
 RemovableRowFinder::Page RemovableRowFinder::read_page(const KeyBounds& keys, std::int64_t size) {
   Page page;
   store_.read(operation_name(), [&] {

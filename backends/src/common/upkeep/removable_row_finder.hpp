@@ -58,6 +58,7 @@ class RemovableRowFinder {
 
   [[nodiscard]] const char* operation_name() const { return removal_ == Removal::purge ? "purge" : "archive"; }
   [[nodiscard]] RereadThrottle& throttle() { return throttles_[removal_ == Removal::purge ? 0 : 1]; }
+  /// Returns a tenth of the retention, which is the longest that a throttle or a postponed window may delay a removal.
   [[nodiscard]] Duration longest_delay() const {
     return (std::max(walk_started_at_, finished_before_) - finished_before_) / 10;
   }

@@ -21,7 +21,9 @@ void add_key_bound(const Table& table, Statement& statement, const KeyValue& key
     statement.add(key.text);
 }
 
-/// The conditions for a range of keys, in the form for which the database reads only that range of the index.
+/// Builds the conditions for `keys.after < key <= keys.last`, in the form for which the database reads only that range
+/// of the index: a comparison of row values if it can seek those, and otherwise one of single columns. values() lists
+/// the parameters in order. If `is_numbered` is set, they are written ?3, ?4 and so on, after the query's own two.
 class RangeConditions {
  public:
   RangeConditions(const KeyRangeQuery& search, const KeyBounds& keys, bool is_numbered)
@@ -87,6 +89,8 @@ Statement& bind_key_range_query(const Table& table, const KeyRangeQuery& search,
   const RangeConditions range(search, keys, is_numbered);
   std::string conditions = range.text();
   if (!search.not_needed_condition.empty()) conditions.append(" AND ").append(search.not_needed_condition);
+  // Statements caches by the query's text before replacements, so `form` must differ for each shape of the conditions.
+  // They go into the placeholder {unowed}, at the end of the WHERE clause.
   const std::size_t form = (search.not_needed_condition.empty() ? 0U : 1U) | (keys.after.empty() ? 0U : 2U) |
                            (keys.last.empty() ? 0U : 4U) | (range.equal_columns() << 3U);
   Statement& query =
