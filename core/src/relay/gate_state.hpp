@@ -24,7 +24,7 @@ struct Gate::Shared {
   RateLimit rate;
   DestinationFlow flow;
   std::shared_ptr<TypeFilter> type_filter;
-  SequencedTime latest{};
+  SequencedTime latest{};  ///< The last result of LockedGate::next_sequenced_time().
 
   /// The number of the pass that has the destination to itself. Only one pass at a time is given out while the
   /// destination is probed or ramps up, or for an event that may crash the relay. Other workers wait for that pass
@@ -32,15 +32,15 @@ struct Gate::Shared {
   std::uint64_t exclusive_pass_number{0};
   Timestamp exclusive_pass_until{};
   unsigned single_event_passes_left{0};  ///< This many further passes are for one event each. See Gate::isolate().
-  std::optional<Timestamp>
-      last_unsuccessful_try;  ///< The last attempts without a success. A probe interval counts from then.
+  /// When a batch last ended without a success, unless one has succeeded since. A probe interval counts from then.
+  std::optional<Timestamp> last_unsuccessful_try;
 
   // What has been reported so far, so that each change is reported once. Of `state`, only the last error, the share of
   // successes and `has_ceased_failing` are kept here.
   DestinationState state;
   std::uint64_t attempts{0};  ///< Outcomes that found the destination unavailable are not counted.
   std::bitset<kRecentAttempts> recent_failures;
-  Tally tally;
+  Tally tally;  ///< The batches that have succeeded or failed, from which OutageWatch learns of outages.
   std::uint64_t reported_outages{0};
   bool is_reported_down{false};
   bool is_reported_failing{false};
@@ -69,12 +69,14 @@ class LockedGate {
         settings_{shared_.pauses, gate.own_->probing, retry, timeout, gate.own_->clock_offset} {}
 
   [[nodiscard]] DestinationFlow& flow() const noexcept { return shared_.flow; }
+  /// Returns the flow control of the destination as a whole. flow() also has one for each endpoint that is in trouble.
   [[nodiscard]] FlowControl& whole() const noexcept { return shared_.flow.whole(); }
   [[nodiscard]] const FlowSettings& settings() const noexcept { return settings_; }
   /// Returns the flow control's time for this time of the store.
   Timestamp flow_time_from_store_time(Timestamp now) noexcept;
   [[nodiscard]] Timestamp to_store_time(Timestamp time) const noexcept { return time - settings_.clock_offset; }
-  /// Returns the next moment, at this time of the flow control.
+  /// Stamps something that happens at `time` of the flow control. Each stamp has a higher number than the last and no
+  /// earlier time, so the stamps of all workers are in one order.
   SequencedTime next_sequenced_time(Timestamp time) noexcept {
     return shared_.latest = {std::max(shared_.latest.time, time), shared_.latest.number + 1};
   }
@@ -85,12 +87,15 @@ class LockedGate {
   [[nodiscard]] Timestamp next_time(Timestamp now);
   /// Counts outcomes that the flow control has recorded, and returns what has changed since the last call.
   Gate::Report account_outcomes(Gate::Pass& pass, std::span<const Outcome> outcomes, Timestamp now);
+  /// Ends the series of failures ("run") of an endpoint or of the whole destination, although this relay has delivered
+  /// nothing there. `emptied_at` is set if the reason is that no failed event is left in the store.
   void end_run(const FailureUnit& unit, std::optional<Timestamp> emptied_at);
   /// Lists a delivery that hangs among the gate's endpoints that are down, for as long as `delivery` lives. This is
   /// only for display, and holds back no event.
   void add_hanging_delivery(const std::shared_ptr<const PausedEndpoint>& delivery) const;
   [[nodiscard]] std::vector<PausedEndpoint> hanging_deliveries() const;
-  /// Returns when the probe interval ends; nullopt when there is none, or it is over.
+  /// A destination that is paused for a long outage is tried only once in each probe interval. Returns when the current
+  /// interval ends, or nullopt if there is none or it is over.
   [[nodiscard]] std::optional<Timestamp> probe_interval_end(Timestamp now) const noexcept;
 
  private:

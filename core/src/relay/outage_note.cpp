@@ -1,6 +1,16 @@
 // Reads and writes the metadata entry ("note") in which the relays of a store record each destination's outage and its
 // run of failures since the last delivery. It also appends the events that announce a destination's pause and
 // resumption.
+//
+// The entry has one JSON object on each line, and all values are strings. There are two kinds of lines:
+// - An outage has the destination's `key`, such as `subscription:billing`, and the time `since`. It gains `paused` when
+//   it has lasted long enough to pause the destination, `told` when the event about that has been appended, and `ended`
+//   when the destination is back. The line is removed once the end has been announced too, or at the end if the
+//   destination was never paused.
+// - A run of failures has the destination's key after the prefix `failures of `, and a `condition`.
+//
+// The entry and an event are not written in one transaction. So the entry is changed first, and the event and its
+// number are derived from the entry alone. Any relay can then append the event, and the store rejects a duplicate.
 
 #include "relay/outage_note.hpp"
 
@@ -79,7 +89,8 @@ std::string serialize_outages(const StoredOutages& outages) {
   return text;
 }
 
-// Another version, or a person, may have written it: what can't be read counts as not there.
+// Another release, or a person, may have written the text, so what can't be read is ignored. The members of a run of
+// failures are read only after its `condition`, which failure_run_to_json() therefore writes first.
 StoredOutages parse_outages(std::string_view text) {
   constexpr std::size_t kMostMembers = 100;
   StoredOutages outages;
@@ -99,15 +110,16 @@ StoredOutages parse_outages(std::string_view text) {
       if (key == "condition") one.failures.emplace();
       if (one.failures) read_failure_run_field(key, value, *one.failures);
     }
-    // An earlier release that rewrites the note keeps only the key of a run.
+    // When an earlier release rewrites the entry, it keeps the key of a run but drops its members. Such a line has the
+    // prefix and no `condition`, and is left out.
     if (!one.key.empty() && one.key.starts_with(kFailureRunKeyPrefix) == one.failures.has_value())
       outages.push_back(std::move(one));
   }
   return outages;
 }
 
-/// JSON, by relays with `pause_after` or `on-failing=wait`. Lost: outages are timed from the start again, and a pending
-/// `paused` or `resumed` event is never appended.
+/// Relays write the entry if they have `pause_after` or `on-failing=wait`. If it is lost, outages are timed from the
+/// start again, and a pending `paused` or `resumed` event is never appended.
 constexpr Note<StoredOutages> kOutagesNote{"outages", parse_outages, serialize_outages};
 
 /// The numbers of both events of an outage begin with this text.
@@ -153,6 +165,8 @@ void erase_outage(StoredOutages& outages, const StoredOutage* one) {
   outages.erase(outages.begin() + (one - outages.data()));
 }
 
+/// Records in the entry's current content, `noted`, that the events for `announced` have been appended. An outage is
+/// identified by its key and the time of its pause, and is removed once its end has been announced.
 void mark_as_announced(StoredOutages& noted, const StoredOutages& announced) {
   for (const StoredOutage& one : announced) {
     const auto same = std::find_if(noted.begin(), noted.end(), [&](const StoredOutage& other) {
@@ -198,6 +212,8 @@ bool end_outage(StoredOutages& outages, const std::string& key, Timestamp now, s
   return true;
 }
 
+// `joined`, `hours` and `hour_began` belong together, since the hours count from `joined`. So all three are taken from
+// the run that is further on.
 void FailureRun::merge(const FailureRun& other) noexcept {
   since = std::min(since, other.since);
   is_failing = is_failing || other.is_failing;
@@ -220,6 +236,9 @@ void set_stored_failure_runs(StoredOutages& outages, const std::string& key, con
     outages.emplace_back(StoredOutage{{kFailureRunKeyPrefix + key}}).failures = run;
 }
 
+// Returns whether the route may still have a failed event for `unit`, which is one endpoint or the whole destination.
+// Only samples of the backlog, and with `counts_dead` of the dead events, are read. If a whole sample consists of
+// failed events for other destinations, there may be more beyond it, so the answer is true then too.
 bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit, bool counts_dead) {
   constexpr std::size_t kSample = 200;
   const auto may_have = [&](const std::vector<Event>& events) {

@@ -13,7 +13,7 @@
 
 namespace waybill {
 
-/// The run of failures of one endpoint, or of a whole destination.
+/// The run of failures of one endpoint, or of a whole destination: the series of failures since its last delivery.
 struct EndpointFailureRun {
   FailureUnit unit{};
   FailureRun run{};
@@ -48,8 +48,9 @@ bool end_outage(StoredOutages& outages, const std::string& key, Timestamp now, s
 [[nodiscard]] EndpointFailureRuns stored_failure_runs(const StoredOutages& outages, const std::string& key);
 void set_stored_failure_runs(StoredOutages& outages, const std::string& key, const EndpointFailureRuns& runs);
 
-/// Implements OutageWatch::Destination::has_failed_events for a route. It reads only a sample of the events, and
-/// returns true if the sample is too small to tell.
+/// Returns whether the route may still have a failed event for `unit`, which is one endpoint or the whole destination.
+/// Dead events count only with `counts_dead`. It reads only a sample of the events, and returns true if the sample is
+/// too small to tell. It implements OutageWatch::Destination::has_failed_events.
 [[nodiscard]] bool has_failed_events(IEventQueries& store, const RoutePattern& route, const FailureUnit& unit,
                                      bool counts_dead);
 

@@ -2,6 +2,14 @@
 // flow control of each destination) and the store's record of outages (the "note", outage_note.hpp) in step, in both
 // directions. So a destination that stays down is paused for all relays, and a restart forgets no "run", which is the
 // series of failures since a destination's last delivery.
+//
+// The relay calls look() often, and is_due() decides from the gates alone whether the store must be asked. If so, one
+// check writes the gates' news to the note, takes over the runs that it finds there, appends the events that announce
+// pauses and resumptions, and finally pauses or resumes the gates as the note says.
+//
+// A gate's "tally" counts its successful and failed batches. Runs are shared only for gates with Probing::while_failing
+// (the rule `on-failing=wait`). A gate's time is ahead of the store's by its `clock_offset`, so a run is shifted by
+// that whenever it passes between the two.
 
 #include <algorithm>
 #include <unordered_map>
@@ -40,6 +48,7 @@ auto matches_failure_unit(const FailureUnit& unit) {
 EndpointFailureRuns failure_runs_to_store(const Gate& shared, EndpointFailureRuns noted, Timestamp now) {
   const LockedGate gate(shared);
   std::erase_if(noted, [&](EndpointFailureRun& one) {
+    // A run that lies in the future was recorded before the clock was set back.
     if (is_ahead(one.run.joined, now)) one.run = shifted(one.run, now - one.run.joined);
     const FlowControl* const own = gate.flow().open(one.unit);
     const Duration offset = gate.settings().clock_offset;
@@ -118,8 +127,8 @@ class OutageWatch::Impl {
   bool has_store_failed_{false};  ///< The last check could not read or write the record.
   Duration next_check_at_{Duration::min()};
   bool has_failure_runs_{false};  ///< A gate has a run of failures, which another relay may end.
-  Duration next_failure_runs_check_at_{
-      Duration::min()};  ///< When the record is read again to see whether those runs have ended.
+  /// When the record is read again to see whether those runs have ended.
+  Duration next_failure_runs_check_at_{Duration::min()};
   Duration next_failed_events_search_at_{Duration::min()};
   std::string last_warning_;
 };
@@ -143,6 +152,9 @@ void OutageWatch::Impl::follow(std::vector<Destination> destinations) {
   next_check_at_ = Duration::min();
 }
 
+// Reads the gates' tallies, and returns whether to check the store now. The beginning and the end of an outage are
+// written at once, unless the store has just failed. Other news waits for `next_check_at_`, and a run that merely goes
+// on waits for `next_failure_runs_check_at_`.
 bool OutageWatch::Impl::is_due(Duration stopwatch) {
   bool is_urgent = false;
   has_failure_runs_ = false;
@@ -152,6 +164,7 @@ bool OutageWatch::Impl::is_due(Duration stopwatch) {
     if (const LockedGate gate(*one.gate); gate.settings().probing.while_failing) {
       gate.flow().for_each(
           [this](const FailureUnit&, const FlowControl& flow) { has_failure_runs_ = has_failure_runs_ || flow.run(); });
+      // The gate has news if it has a run that is not stored yet and would fit, or if its stored runs have changed.
       const EndpointFailureRuns noted = lasting_failure_runs(gate, true);
       needs_check_ = needs_check_ ||
                      (noted.size() < kMaxStoredFailureRuns && !lasting_failure_runs(gate, false).empty()) ||
@@ -165,6 +178,8 @@ bool OutageWatch::Impl::is_due(Duration stopwatch) {
          (has_failure_runs_ && stopwatch >= next_failure_runs_check_at_);
 }
 
+// Handles a new failure: opens an outage if there is none, and pauses the destination once the outage has lasted for
+// its `pause_after`.
 void OutageWatch::Impl::begin_or_pause_outage(WatchedDestination& one, StoredOutages& outages, Timestamp now) {
   constexpr std::size_t kLongestError = 200;
   StoredOutage* outage = current_outage(outages, one.key);
@@ -193,6 +208,8 @@ void OutageWatch::Impl::update_outages(StoredOutages& outages, Timestamp now) {
 }
 
 // The events that have failed may have been cancelled, or delivered elsewhere. No probe would then ever end their run.
+// So for each run whose probe is overdue, this asks the store whether a failed event is left, and ends the run if not.
+// Returns whether it has ended any.
 bool OutageWatch::Impl::end_runs_without_failed_events(IEventRepository& store, Timestamp now, Duration stopwatch) {
   constexpr Pacing kSearchPacing{200, std::chrono::seconds{2}, std::chrono::minutes{10}};
   constexpr std::size_t kMostAsked = 20;
@@ -232,6 +249,8 @@ Duration OutageWatch::Impl::failure_runs_check_interval(Timestamp now) const {
   return std::max<Duration>(shortest.value_or(Duration{0}) / 3, std::chrono::seconds{1});
 }
 
+// Pauses or resumes each gate as `outages_` says. A gate is paused by giving it a probe interval above 0. Returns
+// whether any was resumed.
 bool OutageWatch::Impl::apply_outages_to_gates(Timestamp now) {
   bool has_opened = false;
   for (WatchedDestination& one : watched_destinations_) {
@@ -253,7 +272,8 @@ bool OutageWatch::Impl::apply_outages_to_gates(Timestamp now) {
   return has_opened;
 }
 
-// A database user who may not read the notes can deliver all the same, and needs no warning without the option.
+// Logs an error of the store, once for each text. A database user who may not read the notes can deliver all the same,
+// so there is no warning unless a destination has `pause_after`.
 void OutageWatch::Impl::warn(const std::exception& error) {
   const bool is_used = std::any_of(watched_destinations_.begin(), watched_destinations_.end(),
                                    [](const WatchedDestination& one) { return one.pause_after.has_value(); });
@@ -261,12 +281,16 @@ void OutageWatch::Impl::warn(const std::exception& error) {
     log_(LogLevel::warning, "an outage can't be noted or told yet, which is tried again: " + last_warning_);
 }
 
+// Runs one check if it is due, and returns whether there may be new work because a gate has changed or an event was
+// appended. `stopwatch` is the present on a monotonic clock. `at_once` is set for the last check before the relay
+// stops.
 bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool at_once) {
   const auto has_run = [](const WatchedDestination& one) {
     const LockedGate gate(*one.gate);
     return gate.settings().probing.while_failing && !lasting_failure_runs(gate, false).empty();
   };
-  // The last check before the relay stops is forced only if there is an outage or a run of failures to write about.
+  // That check is forced, by pretending that all timers have run out, only if there is an outage or a run of failures
+  // to write about.
   const bool is_last = at_once && (!outages_.empty() ||
                                    std::any_of(watched_destinations_.begin(), watched_destinations_.end(), has_run));
   if (!is_due(is_last ? Duration::max() : stopwatch)) return false;
@@ -292,6 +316,7 @@ bool OutageWatch::Impl::look(IEventRepository& store, Duration stopwatch, bool a
   } catch (const std::exception& error) {
     warn(error);
     has_announced = false;
+    // The changes are applied to the copy in memory instead, so that a store that fails delays no pause.
     if (has_store_failed_ && now) update_outages(outages_, *now);
   }
   const bool has_work_left = std::any_of(outages_.begin(), outages_.end(), is_unannounced);

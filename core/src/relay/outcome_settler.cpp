@@ -1,6 +1,11 @@
 // Decides what each delivery's outcome means for its event: success, a retry, a dead event, or a return to the store at
-// no cost. The result is a settlement, the change to record in the store. Outcomes are also reported to the route's
-// gate (its flow control and rate limit), to metrics and to the log.
+// no cost ("release"). The result is a settlement, the change to record in the store. Outcomes are also reported to the
+// route's gate (its flow control and rate limit), to metrics and to the log.
+//
+// The outcomes come from a window, the buffer of claimed events, whose times are those of a monotonic stopwatch. `zero`
+// is the store's time at which that stopwatch showed 0, so `zero + time` converts them. `holds_retries` says that the
+// store lets the gate limit how many retries a claim takes, and lets a settlement say how many attempts a failure costs
+// (Settlement::charge).
 
 #include "relay/outcome_settler.hpp"
 
@@ -38,8 +43,10 @@ const char* metric_name_of(Outcome::Kind kind) {
   return nullptr;
 }
 
-/// Returns how long the store must delay a released event: as the transport says, or because its endpoint is paused and
-/// claims would not skip it, since there was no room to remember the endpoint or the store ignores EndpointLimits.
+/// Returns how long a released event must wait, or nullopt if it keeps its due time. It waits if the transport has
+/// asked for that. It also waits if its endpoint is unavailable and the next claim would only take it again, which
+/// happens in two cases: the flow control had no room to remember the endpoint, or the store has handed the event out
+/// although the claim's `limits` allowed none for that endpoint.
 std::optional<Duration> delay_of_released_event(const Gate& gate, const EndpointLimits* limits, const Event& event,
                                                 const Outcome& outcome) {
   constexpr Duration kShortest = std::chrono::seconds{30};
@@ -195,8 +202,11 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
       const std::int32_t attempts = attempts_for(attempted, event, outcome);
       if (attempts == 0) return settle_without_attempt(attempted, event, outcome, done);
       settlement.command = Command::fail;
+      // The dispatcher may have raised the event's limit of attempts to that of the retry policy, but only in memory.
+      // The charge stores that limit along with the cost of this failure.
       if (dependencies_.holds_retries && event.max_retry_count > 0 && event.max_retry_count == route_.retry.attempts())
         settlement.charge = {attempts, event.max_retry_count};
+      // A failure without a next time makes the event dead. More than one attempt means all that it had left.
       if (attempts == 1 && !makes_event_dead(event, outcome))
         settlement.next_retry_time =
             route_.retry.next_time(attempted.now, event.retry_count + 1, dependencies_.random(), outcome.retry_after);
@@ -222,6 +232,8 @@ void OutcomeSettler::add_settlement(const AttemptContext& attempted, const Event
   if (dies) done.origins.back().event_no = event.event_no;
 }
 
+// Returns how many attempts the outcome `retry` costs: none, one, or all that are left. It is always one unless the
+// relay has `on-failing=wait`, under which an outage must not make events dead.
 std::int32_t OutcomeSettler::attempts_for(const AttemptContext& attempted, const Event& event,
                                           const Outcome& outcome) const {
   if (!dependencies_.options.waits_while_failing) return 1;
@@ -231,6 +243,9 @@ std::int32_t OutcomeSettler::attempts_for(const AttemptContext& attempted, const
   return flow.attempts_for(event, outcome, attempted.was_failing_at_claim && is_failing, gate.settings());
 }
 
+// Settles the outcomes `unavailable` and `not_attempted`, neither of which costs an attempt. An "ambiguous" failure,
+// such as a 429, may be the fault of this one event, so it gets a delay from the flow control. Any other event is
+// released.
 void OutcomeSettler::settle_unsent_or_refused(const AttemptContext& attempted, const Event& event,
                                               const Outcome& outcome, PendingSettlements& done) {
   if (is_ambiguous_failure(outcome)) {
@@ -268,6 +283,8 @@ void OutcomeSettler::settle_without_attempt(const AttemptContext& attempted, con
     }
     settlement.next_retry_time = wait ? attempted.now + *wait : event.next_retry_time;
   }
+  // `repeats` counts how often the event was refused again while others were delivered. The warning is given at one
+  // value of that count only, so that it is not repeated for the same event.
   if (repeats == (outcome.overloaded ? 2 : 1))
     log(LogLevel::warning, route_.name + " takes other events, but not " + utf8::for_message(event.event_no) + ": " +
                                outcome.reason + "; next try at " +

@@ -11,7 +11,7 @@ namespace waybill {
 struct PendingSettlements {
   /// What metrics and logs need to know about the event of one settlement.
   struct Origin {
-    std::size_t route;
+    std::size_t route;  ///< The index of the event's route, or SIZE_MAX if release() has added it.
     std::string event_type;
     bool is_superseded{false};  ///< Its id and token have gone to another event, so it must not be recorded.
     bool is_too_old{false};     ///< The event is cancelled because of Route::max_age, and does not count as dead.
@@ -28,7 +28,8 @@ struct PendingSettlements {
   void release(const Event& event);
 };
 
-/// Returns which rules of the flow control these options turn on. `holds_retries` is that of StoreTraits.
+/// Returns which rules of the flow control these options turn on. They all need `holds_retries`, which says that the
+/// store lets the gate limit the retries in a claim, and can record a failure that costs no attempt (see StoreTraits).
 [[nodiscard]] Probing probing_rules_for(const RelayOptions& options, const RetryPolicy& policy, bool holds_retries);
 
 /// Returns whether events of this type are never cancelled automatically.
@@ -59,7 +60,7 @@ class OutcomeSettler {
     bool holds_retries;  ///< See StoreTraits.
   };
 
-  /// The route, and what the setting refers to, must outlive it. `place` is the route's index.
+  /// The route, and what `setting` refers to, must outlive it. `place` is the route's index.
   OutcomeSettler(const Route& route, std::size_t place, Dependencies setting)
       : route_(route),
         route_index_(place),
@@ -77,12 +78,13 @@ class OutcomeSettler {
     Timestamp now;
     Duration took;
     const EndpointLimits* limits;  ///< These are the limits of its claim, or nullptr.
-    bool was_failing_at_claim;     ///< See ClaimSettings.
+    bool was_failing_at_claim;     ///< The destination was known to be failing when the event was claimed.
   };
 
   /// Adds the settlement for one event to `done`.
   void add_settlement(const AttemptContext& attempted, const Event& event, const Outcome& outcome,
                       PendingSettlements& done);
+  /// Passes the outcomes to the gate, and returns what has changed there. It may turn an `unavailable` into `retry`.
   [[nodiscard]] Gate::Report report(EndedEvents& ended, Timestamp now) const;
   [[nodiscard]] std::int32_t attempts_for(const AttemptContext& attempted, const Event& event,
                                           const Outcome& outcome) const;

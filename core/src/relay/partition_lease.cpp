@@ -1,5 +1,8 @@
-// The leases of a group of relays are kept in one metadata entry ("note"), which is changed by compare-and-swap. There
-// is no leader: at each renewal, a relay works out its fair share, gives up what it holds beyond that, and takes free
+// Implements PartitionLease, by which a group of relays divides a store's 64 partitions. An event's partition follows
+// from a hash of its aggregate id, and a set of partitions is a 64-bit mask.
+//
+// The leases of the group are kept in one metadata entry ("note"), which is changed by compare-and-swap. There is no
+// leader: at each renewal, a relay works out its fair share, gives up what it holds beyond that, and takes free
 // partitions if it holds less.
 //
 // The entry has a line `SINCE UNTIL BITS OWNER` for each relay, with times in microseconds and one bit for each
@@ -26,7 +29,8 @@ Number consume_number(std::string_view& line) {
   return detail::parse_number<Number>(detail::cut_word(line, ' ')).value_or(0);
 }
 
-/// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible.
+/// Drops partitions from `bits`, or adds `free` ones, to come as near to `share` of them as possible. Both go from the
+/// lowest bit up: `x & (x - 1)` clears the lowest set bit, and `x & ~(x - 1)` isolates it.
 std::uint64_t adjust_partitions_to_share(std::uint64_t bits, std::uint64_t free, int share) {
   while (std::popcount(bits) > share) bits &= bits - 1;
   for (; std::popcount(bits) < share && free != 0; free &= free - 1) bits |= free & ~(free - 1);
@@ -86,7 +90,8 @@ struct PartitionLease::Holdings {
     return note;
   }
 
-  /// Returns how many of a route's partitions are due to an owner who wants them.
+  /// Returns how many of a route's partitions are due to an owner who wants them. They are divided evenly among all who
+  /// want them, and the remainder goes to the first owners by name: three relays get 22, 21 and 21.
   [[nodiscard]] int fair_partition_count(const std::string& owner, std::size_t route) const {
     unsigned holders = 1;
     unsigned before = 0;
@@ -98,7 +103,8 @@ struct PartitionLease::Holdings {
     return static_cast<int>(Partitions::kCount / holders) + (before < Partitions::kCount % holders ? 1 : 0);
   }
 
-  /// Returns how many are left to an owner who only takes what nobody wants.
+  /// Returns how many are left to an owner who only takes what nobody wants: none if any other relay wants the route,
+  /// and otherwise all that no other relay holds.
   [[nodiscard]] int unwanted_partition_count(const std::string& owner, std::size_t route) const {
     std::uint64_t rest = ~std::uint64_t{0};
     for (const auto& [other, one] : by_owner)
@@ -156,6 +162,9 @@ PartitionLease::PartitionLease(std::string_view group, std::string owner, Durati
   std::replace(owner_.begin(), owner_.end(), '\t', ' ');
 }
 
+// Reads the entry, corrects the leases if the clock was set, drops the expired leases of other relays, and calls
+// `edit`. The entry is written only if Holdings::changed is set then. All of this is repeated if another relay was
+// faster.
 void PartitionLease::edit_holdings(IEventRepository& store, const std::function<void(Holdings&)>& edit) {
   notes::kPartitions.with_name(lease_entry_name_).edit(store, [&](std::string& text) {
     Holdings holdings(text);
@@ -182,6 +191,10 @@ bool PartitionLease::renew(IEventRepository& store, Partitions busy) {
   return renew_routes(store, std::vector(routes(), Demand{.busy = busy}));
 }
 
+// Renews the lease, and returns whether the relay now holds its whole share of each route. For each route, `had` is
+// what the entry gave this relay so far, `due` is the size of its share, and `held` is what it may claim from now on.
+// The entry also keeps those partitions of `had` that are `busy` with deliveries, so that no other relay takes them
+// yet.
 bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Demand> demands) {
   std::vector<Share> shares(routes());
   std::vector<std::uint64_t> held(routes());
@@ -201,15 +214,17 @@ bool PartitionLease::renew_routes(IEventRepository& store, std::span<const Deman
       invariant((held[route] & ~had & holdings.leased_partition_bits(route)) == 0,
                 "a relay takes only partitions that are free");
       invariant(std::popcount(held[route]) <= due, "a relay uses no more partitions than its share");
-      held_partitions_by_route_[route] &=
-          held[route] & had;  // Stop using partitions before others can see that they are free.
+      // Stop using partitions before others can see that they are free.
+      held_partitions_by_route_[route] &= held[route] & had;
       own.routes.push_back({held[route] | (had & demand.busy.bits), demand.wanted});
-      // A write whose answer was lost may have brought partitions too, so those that this object never saw count.
+      // The last member is Share::gained, the partitions that another relay may have held meanwhile. They include those
+      // that the entry has for this relay but that this object never saw, because the answer to a write was lost.
       shares[route] = {demand.wanted, std::popcount(held[route]) == due, Partitions{own.routes.back().bits},
                        Partitions{held[route] & ~(had & share_by_route_[route].kept.bits)}};
       differs = differs || own.routes.back() != before.for_route(route);
       is_needed = is_needed || demand.wanted || own.routes.back().bits != 0;
     }
+    // If nothing has changed, the write is saved until a quarter of the lease has passed.
     if (!differs && (!is_needed || before.lease.holds_at(holdings.now + lease_duration_ * 3 / 4 - Duration{1}))) return;
     holdings.changed = true;
     if (is_needed)

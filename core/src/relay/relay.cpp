@@ -1,15 +1,20 @@
 // One step of a relay, which is the only part of a route's delivery that claims and settles events in the store.
 //
 //     events:   store --claim--> Dispatcher --> Window --> transport
-//     outcomes: transport --> Window --> `OutcomeSettler` --settle--> store
+//     outcomes: transport --> Window --> OutcomeSettler --settle--> store
 //
 // Relay::step() collects the outcomes that are due, recovers expired leases, and then records the outcomes and claims
 // further events in one call of the store. The Gate (flow control and rate limit) says how many events a claim may
-// take, the Window (the buffer of claimed events) which of them may be sent, and `OutcomeSettler` what each outcome
-// means for its event. For what happens after a failure, such as an HTTP 429, read the top of flow_control.hpp.
+// take, the Window (the buffer of claimed events) which of them may be sent, and OutcomeSettler what each outcome means
+// for its event. For what happens after a failure, such as an HTTP 429, read the top of flow_control.hpp.
 //
 // An outcome stays in memory until the store has answered for it, so an error of the store loses none. A crash does
 // lose them: the leases then expire, and the events are delivered again.
+//
+// A "settlement" is the change to record for one outcome. It carries the token of the event's claim, and the store
+// refuses it as "fenced" if that claim no longer holds. InFlight has the tokens of all events that are claimed and not
+// yet settled, so that the heartbeat thread can extend their leases. A "write-once" store hands out events without
+// writing their rows, and puts off the rows of delivered events until write_deferred() is called.
 
 #include "waybill/relay.hpp"
 
@@ -87,8 +92,8 @@ class Relay::Impl {
   [[nodiscard]] Timestamp last_known_time() noexcept {
     return last_store_time_ = store_time_or(repository_, last_store_time_);
   }
-  /// Deliveries under way advance a gate's time, so the gate would mistake an old reading for a clock that was set
-  /// back.
+  /// Returns the store's time, read anew only while the windows hold events. Their deliveries advance a gate's time, so
+  /// the gate would then mistake an old reading for a clock that was set back.
   [[nodiscard]] Timestamp time_for_gates() { return dispatcher.held() > 0 ? last_known_time() : last_store_time_; }
   void recover_expired_leases(Timestamp now, StepResult& result);
   void collect();
@@ -115,7 +120,9 @@ class Relay::Impl {
   Timestamp locked_last_tried_at_{};
   Duration locked_retry_delay_{0};
   StepResult unreported_counts_;  ///< The counts of outcomes that no step has returned yet.
-  bool has_slow_events_{false};   ///< The store has yet to learn that events have been under way for long.
+  /// Deliveries have become slow or outlasted kMaxWaitInWindow, so write_deferred() must not wait until the relay is
+  /// idle.
+  bool has_slow_events_{false};
   std::optional<Timestamp> next_lease_recovery_at_;
   Timestamp last_store_time_{};
   UndeliveredLog undelivered_log_;
@@ -142,7 +149,7 @@ void Relay::look_everywhere() noexcept { ++impl_->full_scan_requests; }
 StepResult Relay::Impl::step() {
   StepResult result;
   const Timestamp now = repository_.now();
-  // Retry times that are not stored yet go back with a clock that was set back.
+  // If the store's clock was set back, the retry times that are not stored yet are moved back by as much.
   if (last_store_time_ - now > std::chrono::seconds{1})
     for (PendingSettlements* outcomes : {&unsettled_, &locked_settlements_})
       for (Settlement& outcome : outcomes->settlements)
@@ -150,7 +157,7 @@ StepResult Relay::Impl::step() {
   last_store_time_ = now;
   for (RouteWindow* const window : dispatcher.windows()) {
     has_slow_events_ = window->check_slow_deliveries() || has_slow_events_;
-    // A write-once claim has no commit that outcomes could share.
+    // Outcomes may be collected early in order to share the commit of the claim, but a write-once claim has no commit.
     if (window->has_due_outcomes(repository_.write_once() == nullptr)) collect();
   }
   if (now < locked_last_tried_at_ || now >= locked_last_tried_at_ + locked_retry_delay_)
@@ -164,6 +171,7 @@ StepResult Relay::Impl::step() {
   return finalize_step_result(std::move(result));
 }
 
+// Turns the deliveries that have ended into settlements in `unsettled_`. Nothing is written yet.
 void Relay::Impl::collect() {
   if (dispatcher.held() == 0) return;
   PendingSettlements done;
@@ -171,6 +179,8 @@ void Relay::Impl::collect() {
   queue_for_settlement(std::move(done));
 }
 
+// Records `unsettled_`, claims as many events as the gates and windows admit, and hands them to the dispatcher. It sets
+// `result.more` if the caller should step again without waiting. A "pass" is a gate's permit for the claim.
 void Relay::Impl::exchange(StepResult& result) {
   ClaimRequest request = options_.claim;
   request.full_scan = full_scan_requests;
@@ -182,8 +192,8 @@ void Relay::Impl::exchange(StepResult& result) {
   for (RouteWindow* const window : dispatcher.windows()) window->set_store_may_have_more(is_full);
   if (claimed.empty()) {
     passes.clear();
-    // A write-once store writes its deferred rows when there is nothing to claim, but not just because the window is
-    // full.
+    // A write-once store writes its deferred rows when there is nothing to claim, but not when the claim was skipped
+    // because the window is full. `looked` says that the store was really asked for events.
     const bool has_written =
         (result.looked || dispatcher.held() == 0 || has_slow_events_) && repository_.write_deferred();
     result.more = result.more || has_written;
@@ -213,8 +223,9 @@ void Relay::Impl::queue_for_settlement(PendingSettlements done) {
   }
 }
 
-// An application may delete a row that is being delivered and give its id to another event. The claim of that one has
-// the very same token, so the old outcome would finish it undelivered.
+// An application may delete a row that is being delivered and give its id to another event. The claim of that event has
+// the very same token, so the old outcome would finish it undelivered. This drops such outcomes, both those that wait
+// for a locked row and those still to come from the windows. They are counted as fenced.
 void Relay::Impl::supersede(std::span<const Event> claimed) {
   for (std::size_t at = 0; at < locked_settlements_.settlements.size(); ++at)
     locked_settlements_.origins[at].is_superseded =
@@ -245,6 +256,8 @@ void Relay::Impl::count_fenced(const Settlement& settlement, const PendingSettle
                              std::string(to_string(settlement.command)) + " was recorded; it may be delivered again");
 }
 
+// Adds the counts that no step has returned yet. While events are under way, the relay is not at rest, and `limited`
+// keeps a drain from ending.
 StepResult Relay::Impl::finalize_step_result(StepResult result) {
   // The heartbeat would extend the lease of any other event in flight for ever.
   if (checks_invariants())
@@ -261,6 +274,8 @@ StepResult Relay::Impl::finalize_step_result(StepResult result) {
   return result;
 }
 
+// The step of a relay that stops: it returns the waiting events to the store and records all outcomes, but claims
+// nothing. Only when nothing else is left does it wait for the rows that other transactions have locked.
 StepResult Relay::Impl::finish() {
   StepResult result;
   for (RouteWindow* const window : dispatcher.windows()) {
@@ -340,6 +355,7 @@ std::vector<Event> Relay::Impl::settle_and_claim(const ClaimRequest& request, St
   apply_settle_statuses(unsettled_, exchanged.settled, result);
   const std::size_t held = in_flight.size();
   in_flight.add(claimed);
+  // If the set has grown by less than the claim, one of the new ids was in flight already.
   if (in_flight.size() < held + claimed.size()) supersede(claimed);
   if (!claimed.empty() && options_.on_claim) options_.on_claim();
   for (const Event& event : exchanged.claimed.dead) {

@@ -1,6 +1,11 @@
 // Manages the window of one route, which is its buffer of claimed events. It sizes claims to about a second's work,
-// runs the transport, and gives events that have waited too long back to the store. A "follower" is an event that waits
-// behind an earlier one of its aggregate.
+// runs the transport, and gives events that have waited too long back to the store, unsent.
+//
+// A "sender" takes events from the window whenever it has a free "slot", which is room for one delivery in flight. A
+// transport may have a sender of its own; any other gets whole batches from a BatchSender with one slot. A "follower"
+// is an event that waits behind an earlier one of its aggregate. The "gate" is the route's flow control and rate limit.
+//
+// Points in time of the type Duration are readings of the window's stopwatch, a monotonic clock.
 
 #include "relay/route_window.hpp"
 
@@ -47,6 +52,8 @@ RouteWindow::RouteWindow(Route& route, Dependencies setting)
       window_(dependencies_.stopwatch, &throttle_),
       batch_sender_(route, window_, dependencies_.log) {}
 
+// Switches from the BatchSender to the transport's own sender, if it has one. `sender_` is set last, because the thread
+// that claims may read through it at any time.
 void RouteWindow::find_sender() {
   ISender* const own =
       dependencies_.uses_transport_sender && sender_ == &default_sender_ ? route_.transport->window_sender() : nullptr;
@@ -58,8 +65,9 @@ void RouteWindow::find_sender() {
   sender_ = &transport_sender_;
 }
 
-// Large batches cost a store least, but a crash repeats them, and their outcomes are recorded late. So a batch is a
-// second's work, within the sizes of the options.
+// Computes the window's limits, sets them in the window and returns them. Large batches cost a store least, but a crash
+// repeats them, and their outcomes are recorded late. So a batch is a second's work, within the sizes of the options.
+// With `overlap` the window holds two batches, so that one can be claimed while the other is delivered.
 WindowLimits RouteWindow::limits(const WindowLoad& load) {
   const RelayOptions& options = dependencies_.options;
   const std::size_t largest = options.claim.limit;
@@ -82,6 +90,7 @@ WindowLimits RouteWindow::limits(const WindowLoad& load) {
   return limits;
 }
 
+// Returns how many events and bytes the next claim may take, as far as the window is concerned.
 RouteWindow::ClaimCapacity RouteWindow::room() {
   WindowLoad load = window_.load();
   const WindowLimits most = limits(load);
@@ -98,6 +107,9 @@ RouteWindow::ClaimCapacity RouteWindow::room() {
           std::min(bytes, all_bytes - used)};
 }
 
+// Asks the gate for a permit to claim up to `most` events, and tells it what the window holds already. If endpoints
+// share the sender's slots, a slow one may have only half of them. Counting the events of each endpoint walks the whole
+// window, so that is done only if this limit applies or an endpoint is in trouble.
 Gate::Pass RouteWindow::admit(std::size_t most, Timestamp now) {
   const WindowLoad load = window_.load();
   const WindowLimits limit = limits(load);
@@ -125,12 +137,14 @@ void RouteWindow::set_store_may_have_more(bool is_expected) {
 
 bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left) {
   const RelayOptions& options = dependencies_.options;
-  // The batch that shows a destination to be failing still counts, or a few bad events together would never end.
+  // A failing destination spares the attempts only of events that were claimed when that was already known. The batch
+  // that first shows it to be failing still counts, or a few bad events together would never become dead.
   const bool was_failing_at_claim = options.waits_while_failing && route_.gate->state().failing_since;
   last_held_events_at_ = window_.time();
   throttle_.set_time_at_stopwatch_zero(LockedGate(*route_.gate).flow_time_from_store_time(now) - last_held_events_at_);
   store_time_at_stopwatch_zero_ = now - last_held_events_at_;
-  // An event that waits is not dead, whatever its attempts, so no later one may pass it.
+  // An event that is spared in this way does not die, even on its last attempt. So no later event of its aggregate may
+  // pass it, even under DeadHead::skip.
   ClaimSettings terms{.ordering = options.claim.ordering,
                       .dead_head = was_failing_at_claim ? DeadHead::block : options.claim.dead_head,
                       .budget = delivery_budget_of(route_, left),
@@ -145,6 +159,8 @@ bool RouteWindow::add(std::vector<Event> events, Gate::Pass pass, Timestamp now,
   return false;
 }
 
+// An event whose leases have run out before may be what crashes the relay, and should be delivered alone. Returns true
+// if the window is empty, or has only deliveries that hang. Otherwise it starts to empty the window, and returns false.
 bool RouteWindow::make_room_for_crash_suspect() {
   const WindowLoad load = window_.load();
   if (load.held() == 0 || (load.held() == load.under_way && window_.time() >= load.last_start_at + kMaxWaitInWindow))
@@ -154,6 +170,8 @@ bool RouteWindow::make_room_for_crash_suspect() {
   return false;
 }
 
+// Gives back the events that have waited too long, reports a delivery that hangs, and tells the gate whether deliveries
+// are slow. Returns true if deliveries have just become slow, or a claim's deliveries have just outlasted its deadline.
 bool RouteWindow::check_slow_deliveries() {
   Gate& gate = *route_.gate;
   const WindowLoad before = window_.load();
@@ -162,6 +180,7 @@ bool RouteWindow::check_slow_deliveries() {
   const bool has_slow_events = window_.release_overdue_events();
   const WindowLoad load = window_.load();
   const Duration now = window_.time();
+  // Fewer events wait although none has begun, so some were given back.
   if (load.waiting < before.waiting && load.last_start_at == before.last_start_at) late_events_released_at_ = now;
   if (const std::optional<Duration> due = follower_release_time(load); due && now >= *due) {
     window_.give_back();

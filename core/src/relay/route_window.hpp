@@ -13,7 +13,7 @@ namespace waybill {
 ///
 /// A fixed batch size fits no destination: a quick one needs large claims, while events claimed for a slow one only
 /// wait here, where other relays can't take them and a crash costs each an attempt. So this class claims about a
-/// second's work at the measured speed, and gives back events that have not begun within kLongestWait.
+/// second's work at the measured speed, and gives back events that have not begun within kMaxWaitInWindow.
 class RouteWindow {
  public:
   struct Dependencies {
@@ -28,7 +28,7 @@ class RouteWindow {
     std::size_t bytes{0};
   };
 
-  /// The route, and what the setting refers to, must outlive it.
+  /// The route, and what `setting` refers to, must outlive it.
   RouteWindow(Route& route, Dependencies setting);
 
   /// Asks the transport for its sender. deliver() does that too, for a transport that is opened on its thread.
@@ -47,13 +47,13 @@ class RouteWindow {
   /// Adds claimed events. `left` is what remains of RelayOptions::delivery_budget since the claim. Returns whether the
   /// caller must now have deliver() called.
   [[nodiscard]] bool add(std::vector<Event> events, Gate::Pass pass, Timestamp now, Duration left);
-  /// Returns whether an event that may crash the relay (see is_suspect()) can begin now without endangering others. If
-  /// not, the window gives back its waiting events, and takes no more until its deliveries have ended or have run for
-  /// kLongestWait.
+  /// Returns whether an event that may crash the relay (see is_crash_suspect()) can begin now without endangering
+  /// others. If not, the window gives back its waiting events, and takes no more until its deliveries have ended or
+  /// have run for kMaxWaitInWindow.
   [[nodiscard]] bool make_room_for_crash_suspect();
 
   /// Call it in each step. It gives back events that have waited too long, reports a delivery that hangs, and tells the
-  /// gate whether deliveries are slow. Returns true if events have just passed kLongestWait while under way, or
+  /// gate whether deliveries are slow. Returns true if events have just passed kMaxWaitInWindow while under way, or
   /// deliveries have just become slow.
   [[nodiscard]] bool check_slow_deliveries();
   /// Returns whether outcomes must be recorded now. Outcomes that let the store hand out later events of their
@@ -67,7 +67,8 @@ class RouteWindow {
   [[nodiscard]] Window::SendRoundResult deliver(Duration wait);
 
  private:
-  /// A sender, and what it has said about itself. It is asked once, on the thread that delivers.
+  /// A sender, which takes events from the window and delivers them, and what it has said about itself (see ISender).
+  /// It is asked once, on the thread that delivers.
   struct SenderInfo {
     ISender* sender{nullptr};
     std::size_t slots{1};
@@ -98,6 +99,8 @@ class RouteWindow {
   Duration last_held_events_at_{0};
   Timestamp store_time_at_stopwatch_zero_{};                ///< The store's time when the stopwatch showed 0.
   std::shared_ptr<const PausedEndpoint> hanging_delivery_;  ///< The delivery that the gate currently shows as hanging.
+  /// When waiting events were last given back by check_slow_deliveries(). Until another event is added or begins,
+  /// room() claims none in advance.
   std::optional<Duration> late_events_released_at_;
   std::optional<Duration> followers_released_for_;  ///< WindowLoad::last_start_at when they were last given back.
   std::optional<Duration> no_claims_until_;  ///< Set by make_room_for_crash_suspect(): nothing is claimed until then.

@@ -26,8 +26,8 @@ class Throttle {
   /// What begin() has found out about one delivery. The caller keeps it for end().
   struct Ticket {
     DeliveryStart tried{};
-    std::size_t load_at_endpoint{1};
-    std::size_t* endpoint_in_flight_counter{nullptr};
+    std::size_t load_at_endpoint{1};  ///< The deliveries under way to its endpoint, including this one.
+    std::size_t* endpoint_in_flight_counter{nullptr};  ///< The count that end() must lower, if the route has endpoints.
     std::optional<Duration> retry_after{};  ///< With `give_back`, the delay after which the event is due again.
   };
 

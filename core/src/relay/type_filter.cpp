@@ -1,5 +1,9 @@
 // Restricts a route's claims to the event types that a service has handlers for, and reports the other types whose
 // events are left waiting in the store.
+//
+// It runs no query of its own. The store calls EndpointLimits::takes_type for the events that a claim comes across, and
+// each refusal is recorded as a "skip". A type is reported once it has been skipped for a second, and is forgotten when
+// claims no longer meet it.
 
 #include "relay/type_filter.hpp"
 
@@ -27,6 +31,9 @@ constexpr Duration kLongestScanPause = std::chrono::seconds{70};
 
 }  // namespace
 
+// Returns `others` with the filter added, for one claim. It also forgets the types that are gone. A type is gone if the
+// previous claim did not skip it. But one that was reported or has many events must also have been absent for some
+// seconds plus the store's likely pause between two scans.
 std::shared_ptr<const EndpointLimits> TypeFilter::limits_for_claim(const EndpointLimits* others, Timestamp now) {
   auto limits = std::make_shared<EndpointLimits>(others != nullptr ? *others : EndpointLimits{});
   limits->takes_type = [self = shared_from_this(), now](std::string_view type) {

@@ -1,6 +1,14 @@
 // Implements Window, the buffer that holds a destination's events from their claim until their outcomes are recorded.
 // It hands events to the sender as slots become free, and keeps each aggregate in order. A "follower" is an event
 // behind an earlier one of its aggregate, and to "give back" an event is to return it to the store unsent.
+//
+// Each event has an Entry, which belongs to its Claim and is linked into the list of its Aggregate. Its states are:
+//
+//     waiting --begin()--> under_way --finish()--> finished --remove()--> ended --take_ended()--> taken
+//
+// An entry stays `finished` until all earlier ones of its aggregate have ended, since their failure may void its
+// outcome. One that is given back goes straight from `waiting` to `ended`. A waiting entry is "ready" if it is the
+// first of an aggregate with nothing under way. The Throttle applies the flow control to each delivery.
 
 #include "relay/window.hpp"
 
@@ -47,6 +55,7 @@ void Window::add_borrowed(std::span<const Event> events, ClaimSettings terms) {
 void Window::insert(Claim& claim, std::span<const Event> events) {
   claim.entries.resize(events.size());
   claim.open = events.size();
+  // A salt that differs for each claim gives its aggregates lists of their own, apart from those of other claims.
   const std::uint64_t salt = claim.terms.ignores_other_claims ? last_entry_number_ * detail::kFnvPrime : 0;
   for (std::size_t at = 0; at < events.size(); ++at) {
     const std::uint64_t hash = aggregate_hash(events[at].aggregate_type, events[at].aggregate_id) ^ salt;
@@ -175,6 +184,8 @@ std::vector<EndedEvents> Window::take_ended() {
   return all;
 }
 
+// If all of the claim's events have ended together, their vector is moved as a whole. A claim from add_borrowed() owns
+// no events, so only its outcomes and times are returned.
 EndedEvents Window::take_ended_of_claim(Claim& claim) {
   EndedEvents taken{claim.terms};
   std::sort(claim.ended.begin(), claim.ended.end());
@@ -209,6 +220,7 @@ BegunEvent* Window::begin_next() {
     const Throttle::Decision answer = try_to_begin(entry, 0, now);
     if (answer == Throttle::Decision::begun) return &entry;
     if (answer == Throttle::Decision::destination_at_limit) break;
+    // An entry that was given back has left the queue, so `at` is already the next one.
     if (answer == Throttle::Decision::wait) ++at;
   }
   return nullptr;
@@ -236,6 +248,8 @@ void Window::put_back(BegunEvent& delivery) {
   return_to_waiting(static_cast<Entry&>(delivery), now);
 }
 
+// Ends all deliveries under way, after the sender has thrown. An `unavailable` outcome applies to all of them. Any
+// other is blamed on the delivery that began last, and the rest count as not attempted.
 void Window::end_all(const Outcome& outcome) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
@@ -255,6 +269,8 @@ void Window::end_all(const Outcome& outcome) {
   }
 }
 
+// The thread that uses the store sleeps until `announced_record_time_`. It must be woken if outcomes are now due
+// earlier than that, or if all events have ended.
 Window::SendRoundResult Window::end_send_round() {
   const std::lock_guard lock(mutex_);
   const std::optional<Duration> due = outcome_record_deadline(current_load(), limits_);
@@ -264,6 +280,8 @@ Window::SendRoundResult Window::end_send_round() {
   return {is_delivering_, must_wake_worker || !is_delivering_};
 }
 
+// Returns how long the sender may block without missing the time at which the rate lets the next event begin. With
+// nothing under way the sender has nothing to block on, so this sleeps in its place and returns 0.
 Duration Window::await_paced_start(Duration longest) {
   const Duration now = time();
   std::unique_lock lock(mutex_);
@@ -288,7 +306,8 @@ std::vector<BegunEvent*> Window::begin_batch() {
   std::vector<BegunEvent*> batch;
   const auto claim = std::find_if(claims_.begin(), claims_.end(), [](const Claim& one) { return one.open > 0; });
   if (claim == claims_.end()) return batch;
-  // A turn with much less than the budget would fail for want of time, and that would cost attempts.
+  // All batches of a claim share one time budget. Once a tenth of it is used, the remaining events are given back: a
+  // batch with much less than the budget could fail for want of time, and that would cost attempts.
   const Duration used =
       std::max(Duration{0}, now - claim->first_batch_began_at.emplace(claim->first_batch_began_at.value_or(now)));
   if (used > claim->terms.budget / 10) release_waiting_events(*claim, now);
@@ -306,7 +325,8 @@ std::vector<BegunEvent*> Window::begin_batch() {
   return batch;
 }
 
-// Deliveries are reported to the throttle first, so that the flow control sees the batch's failures next to a success.
+// Ends a batch in three passes. Events that were not attempted wait again, for a next batch of at most `next` events.
+// Then come the successes, and the rest last, so that the flow control sees the batch's failures next to a success.
 void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> outcomes, std::size_t next) {
   const Duration now = time();
   const std::lock_guard lock(mutex_);
@@ -330,9 +350,10 @@ void Window::end_batch(std::span<BegunEvent* const> batch, std::vector<Outcome> 
   load_.must_record_now = true;
 }
 
-// The rest changes the states, under the lock.
+// The methods below change the entries' states. Their callers hold the lock.
 
-/// `together` is 0 for an event that begins by itself.
+/// Begins the entry, gives it back or leaves it waiting, and returns which. `together` is the size of the batch in
+/// which it would begin, or 0 if it begins by itself.
 Throttle::Decision Window::try_to_begin(Entry& entry, std::size_t together, Duration now) {
   const bool is_late = now >= entry.claim->terms.start_deadline;
   Throttle::Decision answer = Throttle::Decision::give_back;
@@ -371,7 +392,7 @@ void Window::leave_slot(Entry& entry, const Outcome& outcome, State state, Durat
   entry.times.ended = now;
   --entry.aggregate->under_way;
   --load_.under_way;
-  ++load_.waiting;  // A finished event counts as waiting, since its outcome does.
+  ++load_.waiting;  // WindowLoad::waiting includes finished events, until remove() ends them.
 }
 
 void Window::finish(Entry& entry, Outcome outcome, Duration now) {
@@ -403,6 +424,8 @@ void Window::release_waiting_events(Claim& claim, Duration now) {
   for (Entry& entry : claim.entries) give_back(entry, now);
 }
 
+// Called when `entry` was not delivered. Its waiting followers end unsent. Those that have begun are only flagged, and
+// are dealt with when they leave their slots or reach the head of the aggregate.
 void Window::hold_back_followers(const Entry& entry, Duration now) {
   for (Entry* next = entry.next_in_aggregate; next != nullptr && !next->is_behind_failure;) {
     Entry& follower = *std::exchange(next, next->next_in_aggregate);
@@ -430,6 +453,8 @@ void Window::advance_aggregate(Aggregate& aggregate, Duration now) {
     set_ready(*aggregate.first, true);
 }
 
+// Ends the entry: unlinks it from its aggregate, and lists it for take_ended(). An entry that was still waiting keeps
+// the default outcome, `not_attempted`.
 void Window::remove(Entry& entry, Duration now) {
   set_ready(entry, false);
   (entry.before != nullptr ? entry.before->next_in_aggregate : entry.aggregate->first) = entry.next_in_aggregate;

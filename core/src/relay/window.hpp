@@ -32,12 +32,12 @@ struct ClaimSettings {
   DeadHead dead_head{DeadHead::block};
   Duration budget{0};                        ///< The time limit of each delivery.
   Duration start_deadline{Duration::max()};  ///< Events that have not begun by then go back to the store.
-  std::shared_ptr<Gate::Pass> pass{};
+  std::shared_ptr<Gate::Pass> pass{};        ///< The flow control's permit under which the events were claimed.
   bool ignores_other_claims{false};  ///< Its events do not wait for events of the same aggregate from other claims.
   bool is_probe{false};              ///< The destination was down at the claim.
-  bool was_failing_at_claim{
-      false};  ///< The destination was failing at the claim; see RelayOptions::waits_while_failing.
-  bool rejects_unreadable{false};
+  /// The destination was failing at the claim; see RelayOptions::waits_while_failing.
+  bool was_failing_at_claim{false};
+  bool rejects_unreadable{false};  ///< An outcome with Outcome::is_unreadable makes its event dead at once.
 };
 
 /// The events of one claim that have ended since the last Window::take_ended(), in the claim's order.
@@ -116,15 +116,15 @@ class Window final : public IWindow {
   void set_slots(std::size_t slots);
 
   struct SendRoundResult {
-    bool has_events_left;   ///< Events are left, so the caller must take another turn.
+    bool has_events_left;   ///< Events are left, so the caller must run the sender again.
     bool must_wake_worker;  ///< Outcomes are due sooner than the worker knows, or all events have ended.
   };
   /// Call it after each ISender::advance().
   [[nodiscard]] SendRoundResult end_send_round();
 
   /// Returns how long the sender may block: `longest`, or less if the rate lets a waiting event begin sooner. If an
-  /// event waits for the rate and nothing is under way, it sleeps here instead, until then or until add(), and returns
-  /// 0.
+  /// event waits for the rate and nothing is under way, it returns 0 after sleeping here, until that time or the next
+  /// add().
   [[nodiscard]] Duration await_paced_start(Duration longest);
   /// Returns the time until the rate lets a waiting event begin, or nullopt if no event waits for the rate. It never
   /// sleeps.
@@ -156,10 +156,10 @@ class Window final : public IWindow {
     Entry* next_in_aggregate{nullptr};
     std::uint64_t sequence_number{0};
     State state{State::waiting};
-    bool is_ready{false};  ///< It is in `ready_entries_`.
-    bool is_behind_failure{false};
-    bool is_follower{false};  ///< It began while the one before it was under way, by begin_follower().
-    bool is_superseded{false};
+    bool is_ready{false};           ///< It is in `ready_entries_`.
+    bool is_behind_failure{false};  ///< An earlier event of its aggregate was not delivered.
+    bool is_follower{false};        ///< It began while the one before it was under way, by begin_follower().
+    bool is_superseded{false};      ///< See supersede().
     Throttle::Ticket ticket{};
     EndedEvents::Times times{};
     Outcome outcome{};
@@ -167,15 +167,17 @@ class Window final : public IWindow {
   struct Claim {
     ClaimSettings terms;
     std::vector<Event> owned_events{};
+    /// Set if any event carries texts in its headers that were too long for their columns. These copies have the whole
+    /// texts and go to the sender, while take_ended() returns the originals.
     std::optional<std::vector<Event>> with_long_texts{};
     std::vector<Entry> entries{};
-    std::vector<std::size_t> ended{};
-    std::size_t open{0};  ///< The number of its events that have not ended.
+    std::vector<std::size_t> ended{};  ///< The indexes of the entries that wait for take_ended().
+    std::size_t open{0};               ///< The number of its events that have not ended.
     std::size_t bytes{0};
-    bool is_late{false};
+    bool is_late{false};                       ///< release_overdue_events() has found it past its `start_deadline`.
     std::size_t next_batch_limit{kUnlimited};  ///< See end_batch().
-    std::optional<Duration>
-        first_batch_began_at{};  ///< When its first batch began. All its batches share one time budget.
+    /// When its first batch began. All its batches share one time budget.
+    std::optional<Duration> first_batch_began_at{};
   };
 
   void insert(Claim& claim, std::span<const Event> events);
@@ -209,8 +211,8 @@ class Window final : public IWindow {
   WindowLoad load_;
   DeliveryTimeAverage delivery_time_average_;
   bool is_delivering_{false};
-  std::optional<Duration>
-      announced_record_time_;  ///< The time for recording that the thread which uses the store knows of.
+  /// The time for recording outcomes that the thread which uses the store knows of; see announce_record_time().
+  std::optional<Duration> announced_record_time_;
 };
 
 }  // namespace waybill

@@ -18,25 +18,26 @@ struct WindowLimits {
   std::size_t slots{1};                ///< The most deliveries that the sender can have under way.
   std::size_t events_per_delivery{1};  ///< The number of events in one delivery.
   std::size_t batch{1};                ///< The most events of one claim, at the current speed of delivery.
-  std::size_t largest_batch{1};
-  std::size_t concurrency{SIZE_MAX};  ///< The flow control's limit on deliveries under way.
-  std::size_t rate_limited_starts{
-      SIZE_MAX};        ///< The number of deliveries that the flow control's rate allows within `prefetch_horizon`.
-  std::size_t most{1};  ///< The most events that may be claimed and not yet recorded.
-  Duration prefetch_horizon{0};  ///< The window claims the work for this much time in advance.
-  Duration record_within{0};
+  std::size_t largest_batch{1};        ///< The most events of one claim at any speed.
+  std::size_t concurrency{SIZE_MAX};   ///< The flow control's limit on deliveries under way.
+  /// The number of deliveries that the flow control's rate allows within `prefetch_horizon`.
+  std::size_t rate_limited_starts{SIZE_MAX};
+  std::size_t most{1};             ///< The most events that may be claimed and not yet recorded.
+  Duration prefetch_horizon{0};    ///< The window claims the work for this much time in advance.
+  Duration record_within{0};       ///< An outcome waits this long at most for others to share its commit.
   bool store_may_have_more{true};  ///< The store may have due events that the window had no room for.
 };
 
 /// The state of a window at one moment.
 struct WindowLoad {
-  std::size_t waiting{0};
-  std::size_t ready{0};  ///< The waiting events that are first in their aggregates.
+  std::size_t waiting{0};  ///< The events that have not begun, or whose outcome waits for an earlier event's.
+  std::size_t ready{0};    ///< The waiting events that are first in their aggregates.
   std::size_t under_way{0};
-  std::size_t ended{0};
-  std::size_t retries{0};                  ///< The events waiting or under way that have failed before.
-  std::size_t bytes{0};                    ///< The size of all events in the window.
-  std::size_t bytes_of_overdue_claims{0};  ///< The size of the events that were claimed more than kLongestWait ago.
+  std::size_t ended{0};    ///< The events whose outcomes are ready to be recorded.
+  std::size_t retries{0};  ///< The events waiting or under way that have failed before.
+  std::size_t bytes{0};    ///< The size of all events in the window.
+  /// The size of the events whose claims are past their deadline for beginning, which is kMaxWaitInWindow at most.
+  std::size_t bytes_of_overdue_claims{0};
   std::size_t events_in_horizon{0};  ///< The number of events that can be delivered in WindowLimits::prefetch_horizon.
   Duration oldest_outcome_at{0};     ///< When the oldest unrecorded outcome came in.
   Duration last_start_at{0};         ///< When an event was last added or begun.
@@ -54,12 +55,15 @@ struct WindowLoad {
 [[nodiscard]] inline std::size_t events_wanted(const WindowLoad& load, const WindowLimits& limits) noexcept {
   const std::size_t most = std::min(limits.most, limits.rate_limited_starts);
   const std::size_t slots = std::min({limits.slots, limits.concurrency, most});
+  // `full` is the number of open events to aim for: the work of one horizon, scaled down if only some of the slots may
+  // be used. Of those, `full - slots` are claimed in advance, so half of them are used up at `(full + slots) / 2`.
   const std::size_t full = std::clamp(load.events_in_horizon * slots / limits.slots, slots, most);
   const std::size_t for_slots = (slots - std::min(slots, load.under_way + load.ready)) * limits.events_per_delivery;
   return std::max(for_slots, 2 * load.open() <= full + slots ? full - load.open() : 0);
 }
 
-/// Returns whether slots are idle because the window is full of events that wait behind others of their aggregates.
+/// Returns whether slots are idle because the window is full of "followers", the events that wait behind others of
+/// their aggregates. That is so if they take over three quarters of the window, or if there are any and it is full.
 [[nodiscard]] inline bool is_filled_by_followers(const WindowLoad& load, const WindowLimits& limits) noexcept {
   const std::size_t followers = load.waiting - load.ready;
   return load.under_way + load.ready < limits.slots &&

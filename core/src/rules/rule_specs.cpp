@@ -21,6 +21,11 @@ constexpr RuleSpec::Force kFallback = RuleSpec::Force::fallback;
 // short waits with only five attempts.
 constexpr std::string_view kPresetRetryPolicy = "exponential:500ms,1.5,6h;attempts=40";
 
+// The columns are: name, type, force, the value without a rule, the values in the presets `production` and `device`
+// (empty if the preset sets none), help text, the choices, and `true` if no store on a server has the rule. A binding
+// rule overrides a process's own option (see StoreRules::resolve()), while a fallback applies only to a process that
+// sets none.
+//
 // docs/concepts/rules.md gives the reason for each value of a preset, and a test compares its table with this one.
 constexpr auto kRuleSpecs = std::to_array<RuleSpec>({
     {"preset", RuleType::choice, kBinding, "", "", "", "the preset that has set the rules", kPresets},

@@ -1,5 +1,6 @@
 // Applies a store's rules (the settings that are kept in the store) to the options of a relay, and decides which
-// applies where the process has set a value of its own.
+// applies where the process has set a value of its own. `named` lists the options that the process has set explicitly,
+// which tells an option that was set to its default value from one that was left alone.
 
 #include "rules/ruled_options.hpp"
 
@@ -17,7 +18,9 @@ class OptionResolver {
   OptionResolver(const StoreRules& rules, std::span<const std::string> named, const LogSink& log)
       : rules_(rules), explicitly_set_names_(named), log_(log) {}
 
-  /// Returns the value that applies. Both `own` and the result are spelled as in a rule.
+  /// Returns the value that applies. Both `own` and the result are spelled as in a rule. The process counts as asking
+  /// for `own` if that differs from the default or was set explicitly; otherwise the store's rule applies, if there is
+  /// one.
   [[nodiscard]] std::string operator()(std::string_view name, const std::string& own) const {
     const bool is_asked =
         own != detail::find_rule_spec(name)->by_default ||

@@ -1,6 +1,10 @@
 // Reads and changes a store's rules, the settings that it keeps for all its processes (docs/concepts/rules.md). They
-// are stored as JSON in one metadata entry ("note"), each with where it came from. StoreRules::resolve() decides
-// whether the rule or a process's own option applies when the two differ.
+// are stored as JSON in one metadata entry ("note"). StoreRules::resolve() decides whether the rule or a process's own
+// option applies when the two differ.
+//
+// Each rule records its origin: `url` (the store's URL in an `init` without a preset), `preset`, `init` (given together
+// with a preset) or `command` (`waybill rules`). A preset is a named set of values, which are copied into the store
+// when it is set. A `stamp` is a Rule without a value, which supplies the origin, time and author of a change.
 
 #include <algorithm>
 #include <array>
@@ -53,6 +57,7 @@ bool does_preset_set_rule(const RuleSpec& spec, const StoreTraits& store) {
 
 /// Returns nothing if the preset leaves the rule alone in such a store.
 std::string_view preset_value(const RuleSpec& spec, std::string_view preset, const StoreTraits& store) {
+  // Such a store can't raise an event's limit of five attempts, so it gets a policy that spreads those over days.
   if (spec.name == "retry" && store.default_attempts.empty()) return kFiveAttemptRetryPolicy;
   if (!does_preset_set_rule(spec, store)) return {};
   return preset == "device" ? spec.device : spec.production;
@@ -111,6 +116,8 @@ std::string StoreRules::to_note() const {
   return json_note_text(note);
 }
 
+// Returns nullptr also for a rule whose name or value this release does not understand. Such a rule stays in the store,
+// but has no effect.
 const Rule* StoreRules::find(std::string_view name) const try {
   const auto found = rules_.find(name);
   if (found == rules_.end()) return nullptr;
@@ -126,6 +133,7 @@ std::string StoreRules::value(std::string_view name) const {
   return rule != nullptr ? rule->value : std::string{};
 }
 
+// Returns whether the rule overrides a process's own option. One that came from a URL never does.
 bool StoreRules::binds(std::string_view name) const {
   const Rule* rule = find(name);
   if (rule == nullptr || rule->origin == Rule::Origin::url) return false;
@@ -135,6 +143,9 @@ bool StoreRules::binds(std::string_view name) const {
   return require_rule_spec(name).force == RuleSpec::Force::binding;
 }
 
+// Returns the value that applies to a process that has `asked` for one, or for none if that is empty. A conflict is
+// logged, and the rule wins it if it binds. For the ages `archive-after` and `purge-after`, a binding rule wins only if
+// it is the longer one, so a process may keep events longer than the rule says but not remove them sooner.
 std::string StoreRules::resolve(std::string_view name, const std::string& asked, const LogSink& log) const {
   const std::string stored = value(name);
   if (stored.empty() || asked.empty() || asked == stored) return asked.empty() ? stored : asked;
@@ -150,6 +161,8 @@ std::string StoreRules::resolve(std::string_view name, const std::string& asked,
   return holds ? stored : asked;
 }
 
+// Replaces the values of the old preset with those of the new one, or only removes them if `preset` is empty. Rules of
+// any other origin keep their values. Those from a URL become `init` rules, and so can bind from now on.
 void StoreRules::set_preset(const std::string& preset, const Rule& stamp, const StoreTraits& store) {
   if (preset == value("preset")) return;
   std::erase_if(rules_,
@@ -176,6 +189,8 @@ void StoreRules::change(const RuleValues& changes, const Rule& stamp, const Stor
   if (const auto preset = values.extract("preset")) set_preset(preset.mapped(), stamp, store);
   for (const auto& [name, value] : values) {
     const Rule* known = find(name);
+    // Setting a rule to the value that it has changes only its origin, and only if the rule came from a URL or the
+    // change comes from a command. A preset's value that was confirmed in this way outlasts a change of preset.
     const bool confirms = known != nullptr && known->origin != stamp.origin &&
                           (known->origin == Rule::Origin::url || stamp.origin == Rule::Origin::command);
     if (value.empty())

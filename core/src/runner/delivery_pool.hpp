@@ -46,7 +46,7 @@ class DeliveryPool {
       while (threads_.size() < unfinished_deliveries_)
         threads_.push_back(detail::start_thread([this] { run_thread_loop(); }));
     } catch (const std::system_error&) {
-      if (threads_.empty()) throw;  // Otherwise those that there are do it.
+      if (threads_.empty()) throw;  // Otherwise the existing threads run the deliveries in turn.
     }
   }
 
@@ -88,8 +88,8 @@ class DeliveryPool {
   mutable std::mutex mutex_;
   std::condition_variable work_available_;
   std::condition_variable last_batch_finished_;
-  std::deque<std::pair<Delivery, std::uint64_t>>
-      queued_deliveries_;  ///< Each has the number of the add() that gave it.
+  /// Each has the number of the add() that gave it.
+  std::deque<std::pair<Delivery, std::uint64_t>> queued_deliveries_;
   std::uint64_t last_batch_number_{0};
   std::size_t unfinished_in_last_batch_{0};  ///< The unfinished deliveries of the last add().
   std::size_t unfinished_deliveries_{0};

@@ -44,6 +44,9 @@ void Heartbeat::run_until_workers_end(IEventRepository& store, std::vector<Renew
   (void)run_heartbeats_from(SteadyTime{}, store, StopDeadline{}, std::move(renewals));
 }
 
+// Runs until all workers have ended, and returns true, or until the stop's deadline, and returns false. Meanwhile it
+// extends the leases at each beat, and performs each of the `renewals` (such as that of the partition lease) when it is
+// due. A beat that finds no event in flight schedules no further one: `next_beat` is then kNever until note_claim().
 bool Heartbeat::run_heartbeats_from(SteadyTime next_beat, IEventRepository& store, const StopDeadline& stop,
                                     std::vector<Renewal> renewals) {
   constexpr SteadyTime kNever = SteadyTime::max();
@@ -86,6 +89,7 @@ std::vector<Token> Heartbeat::in_flight() const {
   return tokens;
 }
 
+// Extends the leases of all events in flight. Returns false if a row was locked, so that the next beat must come soon.
 // A batch that is claimed and finished between two beats needs no extension, and gets none.
 bool Heartbeat::extend(IEventRepository& store) {
   const std::vector<Token> tokens = in_flight();

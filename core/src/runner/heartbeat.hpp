@@ -62,7 +62,7 @@ class Heartbeat {
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::size_t running_workers_{0};
-  bool may_hold_leases_{false};
+  bool may_hold_leases_{false};  ///< Set by a claim, and cleared by a beat that finds no event in flight.
 };
 
 }  // namespace waybill

@@ -1,6 +1,10 @@
 // Lets a relay's workers wait while they have nothing to do. Only one of them, the "watcher", waits on the store, and
-// the others sleep until it sees a commit. An "alarm" wakes all workers for a change that no commit announces, such as
-// a resumed route.
+// the others sleep until it sees a commit. wake_all() wakes all workers for a change that no commit announces, such as
+// a resumed route. WakeUps (wake_ups.hpp) decides who watches and who is woken.
+//
+// Between commits the watcher also polls, for operators' commands (RunnerOptions::steer) and for expired leases. With
+// RunnerOptions::trust_wakeups the store reports every commit, so the other workers need no polls of their own. After a
+// time without activity, pace() becomes "slow", and a store on a server is then asked less often.
 
 #include "runner/idle_workers.hpp"
 
@@ -61,6 +65,10 @@ bool IdleWorkers::has_missed_wake_all(const RelayWorker& worker) const {
   return worker.wake_alls_seen != wake_ups_.wake_all_count();
 }
 
+// Returns how long the worker may wait after a step that found nothing to do, and notes in the worker what can bring it
+// work. `step.looked` says that the step asked the store for events, which it does not while no route takes any. The
+// worker may wait longer than a poll interval only if something else will end the wait: a commit, a known due time, or
+// the command that resumes its routes.
 Duration IdleWorkers::max_idle_wait(RelayWorker& worker, const StepResult& step) const {
   worker.wakes_on_commits = step.looked;
   worker.at_rest = step.at_rest || (options_.trust_wakeups && !step.looked);
@@ -73,7 +81,8 @@ Duration IdleWorkers::max_idle_wait(RelayWorker& worker, const StepResult& step)
   return step.next_due ? std::clamp(*step.next_due - worker.repository->now(), Duration{0}, longest) : longest;
 }
 
-// Leases run out without a commit that would wake a worker. A recovery interval of 0 means: at each poll.
+// Returns the time between two polls. Leases run out without a commit that would wake a worker, so it is no longer than
+// the interval for recovering them. A recovery interval of 0 means that they are recovered at each poll.
 Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
   // At rest, no lease can expire. A poll can then only find that the store's file was replaced, or that a route may
   // deliver again, so polls can be rarer.
@@ -87,6 +96,8 @@ Duration IdleWorkers::poll_interval(const RelayWorker& worker) const {
   return recovery > Duration{0} ? std::min(options_.poll, recovery) : options_.poll;
 }
 
+// Blocks until `until` or until there may be work, as the watcher or as a sleeper. The role is decided anew whenever
+// the watcher leaves. Returns true if only wake_for_outcomes() has ended the wait, so that the caller may wait on.
 bool IdleWorkers::wait(RelayWorker& worker, SteadyTime until) {
   std::unique_lock lock(mutex_);
   const WaitingWorker sleeper =
@@ -134,7 +145,8 @@ bool IdleWorkers::is_interrupted(const WaitingWorker& sleeper) const {
          workers_[sleeper.worker]->has_outcomes_to_record;
 }
 
-// Waits until the next poll is due, and then polls.
+// Waits until the next poll is due, and then polls. Returns true if the store has had a commit. A watcher that can't
+// claim does not wait on the store, and gives up its role when one that can takes over.
 bool IdleWorkers::watch_store(RelayWorker& worker, const WaitingWorker& sleeper, SteadyTime until) {
   if (sleeper.wakes_on_commits && pace().is_slow()) return watch_store_at_idle_pace(worker, until);
   const Duration interval =

@@ -76,7 +76,7 @@ class IdleWorkers {
   const RunnerOptions& options_;
   const StopDeadline& stop_deadline_;
   ITelemetry& telemetry_;
-  mutable std::mutex mutex_;  ///< It guards `wake_ups_`, and RelayWorker::has_outcomes.
+  mutable std::mutex mutex_;  ///< It guards `wake_ups_`, and RelayWorker::has_outcomes_to_record.
   std::condition_variable changed_;
   WakeUps wake_ups_;
   std::atomic<Duration> clock_offset_{};  ///< The store's clock minus the steady clock, at the last poll.

@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration kConflictPollInterval = std::chrono::milliseconds{100};
 
-/// The group of a program's own WriteOnce may have no name.
+/// A write-once relay holds partitions even if its group has no name, as when a program sets up WriteOnce itself.
 bool may_hold_partitions(const ListedRelay& relay) {
   return !relay.partition_owner.empty() && (relay.write_once || !relay.partition_group.empty());
 }
@@ -23,6 +23,8 @@ PartitionLease partition_lease_of(const ListedRelay& relay) {
 
 }  // namespace
 
+// Resigns each dead relay's lease in that relay's name, so that nobody has to wait for it to run out. Here and below,
+// `lease.look(store).owner` is true while the relay for which `lease` was made has an unexpired lease.
 void free_partitions_of_dead_relays(IEventRepository& store, const LogSink& log) try {
   for (const ListedRelay& relay : listed_relays(store)) {
     PartitionLease lease = partition_lease_of(relay);

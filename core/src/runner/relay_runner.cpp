@@ -1,6 +1,10 @@
 // Implements Runner, which runs each worker of a relay on a thread of its own: it repeats the worker's steps (claim,
 // deliver, record), waits when there is no work, backs off after errors, and ends on a stop or when a drain is
-// complete. runner.hpp names the classes that help with that. The public RelayRunner at the end only forwards to it.
+// complete. A drain is a run that ends once no event is due. The public RelayRunner at the end only forwards to Runner.
+//
+// The thread that calls run() extends the workers' leases meanwhile (Heartbeat). IdleWorkers makes workers wait for
+// work, DrainCoordinator decides when all of them have finished a drain, and SharedPartitionLease holds the relay's
+// share of the partitions if several relays divide the store.
 
 #include "waybill/relay_runner.hpp"
 
@@ -79,8 +83,8 @@ RelayOptions Runner::options_of_next_worker(std::size_t route) {
   options.on_claim = [this, worker_index = workers_.size()] {
     if (options_.relay.on_claim) options_.relay.on_claim();
     try {
-      idle_workers_.apply_commands(
-          *workers_[worker_index]);  // A claim that has waited for a lock may bring events written after a pause.
+      // A claim that has waited for a lock may bring events that were written after an operator's pause.
+      idle_workers_.apply_commands(*workers_[worker_index]);
     } catch (const std::exception&) {
       // The next step checks for commands again, and reports the error.
     }
@@ -98,6 +102,7 @@ void Runner::register_in_relay_list() {
 RunSummary Runner::run() {
   if (workers_.empty()) open();
   register_in_relay_list();
+  // care() is null for a store without maintenance functions. `store_` is null if the worker came from adopt_worker().
   IStoreMaintenance* const maintenance = heartbeat_store().care();
   const bool tends_file = store_ && maintenance != nullptr;
   std::shared_ptr<void> file_watch = tends_file ? maintenance->watch_file() : nullptr;
@@ -193,6 +198,7 @@ void Runner::join_threads() {
 }
 
 void Runner::run_worker_loop(RelayWorker& worker) {
+  // If the answer to a claim is lost, its events stay leased unseen. A drain must then not report success.
   UnknownCommitTracker lost;
   for (Backoff backoff; !stop_deadline_.is_stopping();) {
     try {
@@ -227,6 +233,9 @@ void Runner::run_worker_loop(RelayWorker& worker) {
   heartbeat_.note_end_of_worker();
 }
 
+// Takes one step, and then waits for work unless the next step can follow at once. Returns false when the worker is
+// done, because its drain is complete or a destination is gone for good (`result.finished`). `result.limited` says that
+// work is left which has to wait, as for a rate limit, so that a drain is not over.
 bool Runner::step(RelayWorker& worker) {
   const std::uint64_t progress = drain_coordinator_.progress();
   // This is asked before the claim, which then sees the last event of a source that has ended.
@@ -255,6 +264,8 @@ bool Runner::step(RelayWorker& worker) {
   return true;
 }
 
+// The worker has found nothing to do, but what another worker settles may free events for it. So it waits for the
+// others, and returns false if the drain is over. `progress` is the coordinator's count from before the worker's step.
 bool Runner::continues_drain(RelayWorker& worker, std::uint64_t progress) {
   const DrainCoordinator::NextAction next = drain_coordinator_.wait_for_other_workers(worker.worker_index, progress);
   if (next == DrainCoordinator::NextAction::scan_fully) worker.look_everywhere();
@@ -284,6 +295,8 @@ void Runner::wait_for_work(RelayWorker& worker, const StepResult& result, Durati
   }
 }
 
+// Waits for the worker's deliveries and records their outcomes. A temporary error of the store is retried until the
+// shutdown deadline's length has passed since the worker was last seen delivering.
 void Runner::finish(RelayWorker& worker) {
   if (!worker.is_settled()) worker.request_stop();
   SteadyTime give_up = Clock::now() + options_.shutdown_deadline;

@@ -63,7 +63,9 @@ class RelayWorker {
   RelayWorker(const RelayWorker&) = delete;
   RelayWorker& operator=(const RelayWorker&) = delete;
 
-  // These are as in Relay.
+  // These are as in Relay (waybill/relay.hpp). step() records outcomes and claims, finish() only records, and
+  // step_due_in() says when the deliveries under way need the next step. look_everywhere() makes the next steps search
+  // the whole store, and is_settled() returns true if no claimed event waits to be recorded.
   [[nodiscard]] virtual StepResult step() = 0;
   [[nodiscard]] virtual StepResult finish() = 0;
   [[nodiscard]] virtual std::optional<Duration> step_due_in() = 0;
@@ -104,8 +106,8 @@ class RelayWorker {
   /// wait would return at once, again and again.
   std::atomic<bool> wakes_on_commits{false};
   std::atomic<bool> awaits_operator{false};  ///< `waybill resume` or `waybill try` may give it work.
-  bool at_rest{false};                       ///< No lease that runs out can bring it work.
-  std::uint64_t wake_alls_seen{0};           ///< WakeUps::alarms() when its last step began.
+  bool at_rest{false};                       ///< No expiring lease can bring it work, so it may poll less often.
+  std::uint64_t wake_alls_seen{0};           ///< WakeUps::wake_all_count() when its last step began.
   bool has_outcomes_to_record{false};        ///< Its window needs a step sooner. IdleWorkers' mutex guards this.
   std::thread thread;
 };

@@ -21,6 +21,7 @@ class RouteWorker final : public RelayWorker {
   StepResult step() override {
     StepResult result = relay_.step();
     telemetry_.count("relay_steps_total", {}, 1);
+    // An event in flight that is neither in a window nor waiting for a locked row has an outcome to record at once.
     result.more = result.more || relay_.in_flight().size() > result.locked + result.under_way;
     return result;
   }

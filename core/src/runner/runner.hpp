@@ -79,9 +79,11 @@ class Runner {
   /// Adds the runner to the store's list of relays, if other relays need to know of it.
   void register_in_relay_list();
   void start(RelayWorker& worker);
+  /// Returns what the heartbeat must renew besides the events' leases: the partition lease and the list entry.
   [[nodiscard]] std::vector<Heartbeat::Renewal> renewals(bool with_partitions);
   void end_stuck_deliveries();
-  /// Without a connection of its own, the heartbeat has no lease to extend, and so never uses the worker's.
+  /// After adopt_worker() there is no `store_`, and this returns the worker's connection. That is safe, because such a
+  /// worker extends its own leases, so the heartbeat never writes through it.
   [[nodiscard]] IEventRepository& heartbeat_store() const { return store_ ? *store_ : *workers_.front()->repository; }
 
   // These run on a worker's thread. step() and continues_drain() return false when the worker is done.
@@ -107,8 +109,8 @@ class Runner {
   StopFlag stop_flag_;        ///< It is set together with `stop_deadline_`, and ends sleeps.
   mutable std::mutex mutex_;  ///< It guards `summary_`, and `workers_` while open() adds to them.
   RunSummary summary_;
-  std::unique_ptr<SharedPartitionLease>
-      partition_lease_;  ///< It is empty if the runner takes events of all partitions.
+  /// It is empty if the runner takes events of all partitions.
+  std::unique_ptr<SharedPartitionLease> partition_lease_;
   RelayWorkers workers_;
   IdleWorkers idle_workers_{workers_, options_, stop_deadline_, telemetry_};
   DrainCoordinator drain_coordinator_{worker_count(), stop_deadline_};

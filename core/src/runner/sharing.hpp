@@ -45,6 +45,8 @@ class SharedPartitionLease {
     const Duration begun = steady_time();
     std::vector<PartitionLease::Demand> demands;
     const Timestamp now = store.now();
+    // The relay wants its share of a route unless it is in trouble there (Gate::may_deliver()), and declares no
+    // partition busy. Even in trouble it takes the partitions that nobody wants, if its gate admits a claim now.
     for (const auto& gate : gates_) demands.push_back({gate->may_deliver(now), {0}, gate->next_time(now) <= now});
     const bool whole = lease_.renew_routes(store, demands);
     partitions_usable_until_ = begun + lease_length_ / 2;

@@ -1,4 +1,6 @@
-// A SubscriptionRunner is a Runner with one worker, whose steps serve all subscriptions.
+// Implements SubscriptionRunner, which delivers to all subscriptions of a store until it is stopped or has drained
+// them. It is a Runner (the loop of step, wait and back-off in runner.hpp) with one worker. That worker takes the steps
+// of a SubscriptionRelay, which return their deliveries as functions, and runs those on a pool of threads.
 
 #include "waybill/subscription_runner.hpp"
 
@@ -41,12 +43,14 @@ class SubscriptionWorker final : public RelayWorker {
     // A thread is busy for a moment after its last outcome. A step without room has not looked for further work.
     result.limited = result.limited || result.under_way > 0 || room == 0;
     if (result.more || result.under_way > 0) idle_workers_.note_activity();
+    // `work_due` leaves out the background scans, so that they do not wake a relay that has slowed down for being idle.
     if (idle_workers_.pace().is_slow() && result.settled == 0) result.next_due = step.work_due;
     return result;
   }
   StepResult finish() override {
     is_finishing_ = true;
     relay_.request_stop();
+    // This starts threads for any deliveries that still wait because none could be started earlier.
     pool_.add({});
     StepResult result = relay_.under_way() > 0 ? relay_.finish() : StepResult{};
     result.under_way = relay_.under_way();
@@ -79,6 +83,7 @@ class SubscriptionWorker final : public RelayWorker {
  private:
   SubscriptionOptions with_defaults(SubscriptionOptions options) {
     RelayOptions& relay = options.relay;
+    // A subscription has one lease for each owner, so even a configured name gets a unique suffix.
     const std::string unique = unique_owner();
     relay.claim.owner = relay.claim.owner.empty() ? unique : relay.claim.owner + unique.substr(unique.rfind(':'));
     relay.stopwatch = steady_time;

@@ -1,5 +1,9 @@
 // Checks at startup that a destination's URL needs no field, such as `{topic}`, that the events for it never have. That
 // can happen with an existing table that has no column for the field.
+//
+// FixedFields says what the table's mapping makes the same for all events. Each field is nullopt if it varies, "" if no
+// event has it, and otherwise its constant value. The check builds a sample event with every field that is possible,
+// and asks the transport whether it can form an address for that.
 
 #include "service/address_check.hpp"
 
@@ -37,6 +41,8 @@ void require_address(const StorePlan& plan, const std::string& what, const std::
   detail::require_address(what, fixed, [&](const Event& event) { plan.connectors.check_address(url, event); });
 }
 
+/// Checks each route that can get such events. A route gets none if its pattern contradicts the fixed fields, or if an
+/// earlier route takes all that it would.
 void require_route_url_fields(const StorePlan& plan, const FixedFields& fixed) {
   const std::vector<RouteOptions>& routes = plan.served.routes;
   for (auto route = routes.begin(); route != routes.end(); ++route) {

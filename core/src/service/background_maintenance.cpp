@@ -37,6 +37,8 @@ void require_consistent(const Retention& retention) {
 
 }  // namespace
 
+// Throws ConfigError if the ages contradict each other, or if the table does not allow archiving or purging. The counts
+// with a limit of 0 are made only to see whether the store refuses them as `invalid`.
 void check_retention(const Retention& retention, IEventRepository& store) {
   require_consistent(retention);
   const char* setting = "archive-after";
@@ -125,7 +127,7 @@ void BackgroundMaintenance::end() noexcept {
       janitor_->resign();
     }
   } catch (const std::exception&) {
-    last_error_message_.clear();  // Its turn then ends by itself.
+    last_error_message_.clear();  // The cleaner's lease then runs out by itself.
   }
   janitor_.reset();
   connection_.reset();

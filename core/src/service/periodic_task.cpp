@@ -42,6 +42,7 @@ void PeriodicTask::run(const Task& task, Duration wait) {
     const auto done = std::chrono::steady_clock::now();
     std::unique_lock lock(mutex_);
     changed_.wait_until(lock, done + wait, [this] { return ended_ || woken_; });
+    // A wake() shortens the wait only to a second after the last call, so that frequent wakes share one call.
     changed_.wait_until(lock, done + std::min<Duration>(wait, std::chrono::seconds{1}), [this] { return ended_; });
     if (ended_) return;
     const bool woken = std::exchange(woken_, false);

@@ -90,6 +90,8 @@ class RelayService::Impl {
            });
   }
 
+  // Validates the configuration without running it. Each store's relay is opened on `stand_in` in place of the real
+  // store, which opens its transports too, and is closed again at once.
   void check(const Store& stand_in) const {
     for_each_plan([this](const StorePlan& plan) {
       for (const RouteOptions& route : plan.served.routes)
@@ -148,6 +150,8 @@ class RelayService::Impl {
     const auto is_awaited = [this](const State& state) {
       return state.phase != Phase::ended && !(stop_deadline_ && state.phase == Phase::opening);
     };
+    // One store stops all others if it has a fatal error, or a destination that is gone for good (`finished`). In a
+    // drain, the error of a store that has run its sources lets the others finish first.
     const auto ends_all = [drain](const State& state) {
       const bool has_drained_sources = drain && !state.report.sources.empty();
       return (state.error && !has_drained_sources) || !state.report.summary.finished.empty();

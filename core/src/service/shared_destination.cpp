@@ -1,6 +1,12 @@
-// Lets several stores of one service deliver to the same destination within one limit of concurrent deliveries. A
-// worker waits for a "turn", which is the right to deliver one batch, or for a "slot", which is room for one delivery
-// of a sender. Both are given out in the order of arrival.
+// Lets several stores of one service deliver to the same destination within one limit of concurrent deliveries. Each
+// worker's transport is wrapped in a PermitLimitedTransport, which limits it in one of two ways:
+// - A transport that delivers whole batches waits for a permit, or "turn", before each batch. There are as many as the
+//   route has workers, and each is an element of `free_transports_`: a pooled transport, or null if the worker uses its
+//   own.
+// - A transport with a sender, which takes events one by one, needs a "slot" for each delivery. All stores together get
+//   as many slots as the route's workers would have in one store.
+//
+// Both are given out in the order of arrival, for which a waiter draws a "ticket" from a rising counter.
 
 #include "service/shared_destination.hpp"
 
@@ -27,6 +33,10 @@ class SharedDestination::SlotLimitedSender final : public ForwardingSender {
   SlotLimitedSender(const SlotLimitedSender&) = delete;
   SlotLimitedSender& operator=(const SlotLimitedSender&) = delete;
 
+  // Runs the inner sender, whose calls on the window pass through the private methods below. If it was refused a slot
+  // and has no delivery of its own to wait for, this waits for a slot in its place. If a slot is free by then, the
+  // inner sender runs once more.
+  //
   // A sender stays in the queue only during this call: if no further call came, it would block the others. It keeps its
   // ticket, and so gets its place back in the next call.
   void advance(IWindow& window, Duration wait) override {

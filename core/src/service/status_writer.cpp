@@ -1,6 +1,10 @@
 // Writes a running service's status into the store, where commands such as `waybill stats` read it: its entry in the
 // list of relays, the state of its routes, and their history. It also logs warnings about events that are blocked or
 // that match no route.
+//
+// Each kind of work has a ThrottledTask, which runs only if it was requested and its pause is over. want() requests it,
+// want_in() also sets the remaining pause, and wait() returns the time until it is due. With `spares_flash`, the store
+// is on flash storage that wears, so no history is kept and only a write-once relay is listed.
 
 #include "service/status_writer.hpp"
 
@@ -62,10 +66,13 @@ void StatusWriter::note_store_error(const std::string& error) {
   const Duration now = steady_time();
   store_failing_since_ = error.empty() ? std::nullopt : std::optional{store_failing_since_.value_or(now)};
   const bool lasts = store_failing_since_ && now - *store_failing_since_ >= kPersistentErrorThreshold;
+  // The two are equal just when the error has begun to last, or has ended.
   if (lasts == persistent_store_error_.empty()) registration_task_.want_in(Duration{0});
   persistent_store_error_ = lasts ? utf8::for_message(error, kMaxStoredErrorLength) : std::string{};
 }
 
+// Does the work that is due. `woken` says that the relay has been active since the last call. Returns the time until
+// the next requested task that needs a timer, or nullopt if there is none.
 std::optional<Duration> StatusWriter::update(IEventRepository& store, bool woken) noexcept {
   if (woken)
     for (ThrottledTask* task : {&route_states_task_, &backlog_count_task_, &unroutable_check_task_, &other_relays_task_,
@@ -160,7 +167,8 @@ void StatusWriter::check_source_statuses(IEventRepository& store) noexcept {
   if (!dependencies_.plan.served.sources.empty()) source_status_task_.want();
 }
 
-// A stale backlog expires in many batches, and each must not cost a write of its own.
+// Has the route states written again when more events have expired by `max_age`. That is throttled apart from other
+// changes, because a stale backlog expires in many batches, and each must not cost a write of its own.
 void StatusWriter::check_expired_counts() noexcept {
   if (dependencies_.sampler.expired() != written_expired_counts_) expired_counts_task_.want();
   run_and_log_errors(expired_counts_task_, [&] {
@@ -192,8 +200,10 @@ void StatusWriter::write_route_states(IEventRepository& store) noexcept {
   });
 }
 
-// Returns whether the route's state differs enough from the stored one to be written. One more probe that fails in the
-// same way does not count, unless an operator has asked for that probe.
+// Returns whether the route's state differs enough from the stored one, `noted`, to be written. Any difference does
+// while the destination is up, except on flash. Otherwise one more probe that fails in the same way does not count,
+// unless an operator has asked for that probe (`is_answer`), or the next try is further off than the route's own
+// longest pause, which shows that the destination has sent a Retry-After.
 bool StatusWriter::is_worth_writing(const RouteState& route, const DestinationState& noted) const {
   const DestinationState& state = route.destination;
   if (state == noted) return false;
@@ -214,6 +224,8 @@ bool StatusWriter::is_worth_writing(const RouteState& route, const DestinationSt
          kind_of_error(state.last_error) != kind_of_error(noted.last_error);
 }
 
+// Gathers the sampler's counts of deliveries and an occasional count of each route's backlog in `unwritten_samples_`,
+// and adds them to the stored history when that is due.
 void StatusWriter::write_history(IEventRepository& store) noexcept {
   if (dependencies_.spares_flash || dependencies_.routes.empty()) return;
   const auto keep = [this](const RouteSamples& samples) {

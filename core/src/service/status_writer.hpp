@@ -73,6 +73,8 @@ class StatusWriter {
   std::uint64_t logged_unroutable_count_{0};
   /// The keys of the problems that were logged and still last, so that each is logged once.
   std::vector<std::string> logged_problem_keys_;
+  /// Each task is given its pause between two runs. A Pacing is a multiple of the run's own duration, with a lower and
+  /// an upper bound.
   ThrottledTask registration_task_{RelayRegistration::kEntryRenewalInterval};
   ThrottledTask source_status_task_{std::chrono::seconds{2}};
   ThrottledTask route_states_task_{Duration{0}};

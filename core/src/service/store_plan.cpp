@@ -92,6 +92,8 @@ std::string dead_event_advice(const std::string& url, const std::string& general
   return "with " + option + " in the URL refused events are tried again" + (general.empty() ? "" : "; " + general);
 }
 
+/// Validates the routes, puts them in the order in which they are tried, and sets their numbers of workers. A store
+/// that has subscriptions but no route gets the route to kHandoverUrl, which sends nothing and only finishes events.
 void choose_routes(StorePlan& plan) {
   std::vector<RouteOptions>& routes = plan.served.routes;
   for (RouteOptions& route : routes) {
@@ -121,6 +123,8 @@ void restrict_to_handled_types(Gate& gate, const RouteOptions& route, const LogS
   });
 }
 
+/// Gives each route the destination in `known` that an earlier store has for the same route, or else a new one. The
+/// route's gate shares that destination's state and rate, but an operator pauses it for this store alone.
 void assign_shared_destinations(StorePlan& plan, std::vector<std::shared_ptr<SharedDestination>>& known) {
   for (std::size_t at = 0; at < plan.served.routes.size(); ++at) {
     const RouteOptions& route = plan.served.routes[at];
@@ -149,8 +153,10 @@ bool StorePlan::has_shared_destination() const {
   return std::any_of(destinations.begin(), destinations.end(), [](const auto& one) { return one->is_shared(); });
 }
 
-// Relays that claim get another group than write-once relays, which yield to them instead of sharing partitions. Relays
-// with other event types get another group too, or one would hold partitions whose events only another can deliver.
+// Returns the name under which relays divide the store's partitions, or "" if this one does not. It is a hash of the
+// routes' patterns and event types, so only relays that deliver the same events share partitions. Otherwise one would
+// hold partitions whose events only another can deliver. Relays that claim get another group than write-once relays,
+// which yield to them instead of sharing.
 std::string StorePlan::partition_group(bool writes_once) const {
   if (!writes_once && !options.partitions) return {};
   std::string patterns;
@@ -204,6 +210,7 @@ std::unique_ptr<ITransport> StorePlan::decorate_transport(const std::string& nam
 
 WriteOnceOptions StorePlan::write_once_options() const {
   const auto [archive_after, purge_after] = options.maintenance.retention;
+  // With so short a retention and no archive, a write-once relay purges each event as soon as it is delivered.
   const bool purges = !archive_after && purge_after && *purge_after <= std::chrono::seconds{1};
   return {.group = partition_group(true),
           .lease = options.lease,
@@ -213,6 +220,8 @@ WriteOnceOptions StorePlan::write_once_options() const {
           .stopwatch = steady_time};
 }
 
+// Returns the routes for one worker. It needs all of them to tell which events are its own, since an event goes to the
+// first route that matches. But only the route at the index `only` gets a transport.
 std::vector<Route> StorePlan::open_routes(std::size_t only, const std::optional<WriteOnce>& write_once) const {
   OpenContext context = transport_context();
   if (write_once)
@@ -258,6 +267,8 @@ PlanWithStoreRules::PlanWithStoreRules(const StorePlan& given, IEventQueries& st
       route.event_types = plan_.connectors.event_types_of(route.url);
       restrict_to_handled_types(*plan_.gates[at], route, plan_.log);
     }
+  // With the rule `pipeline`, a route such as Kafka's gets a second worker, which reads the store while the first waits
+  // for receipts. That is not done if the number of workers was set, or if other stores share the destination.
   const bool names_workers =
       given.options.workers != 1 || std::count(given.options.named.begin(), given.options.named.end(), "workers") != 0;
   if (names_workers || rules_.value("pipeline") != "yes") return;

@@ -1,6 +1,13 @@
 // Opens, runs and closes everything that a service does for one store: the routes' workers, the subscriptions, the
 // sources, maintenance and the status writer. A run also ends when the store's rules change, so that a new one can
 // apply them.
+//
+// The thread that calls run() runs the routes' RelayRunner. The subscriptions, each source, maintenance and the status
+// writer have threads of their own. `store_` is the connection for background work, and needs the lock of
+// `background_connection_` once those threads run.
+//
+// A "write-once" relay delivers events without claiming their rows. It lists them in delivery records, and updates the
+// rows later. Any relay that follows it must await that "handover", or it would deliver those events again.
 
 #include "service/store_service.hpp"
 
@@ -143,8 +150,9 @@ std::optional<WriteOnce> StoreService::open_write_once() {
   return WriteOnce(std::move(options));
 }
 
-// A claim that only skips events counts as no activity, nor does a delivery that hangs. Without this check, nothing
-// would wake the status writer to record them.
+// Returns whether the number of event types that are held up has changed, be it for want of a handler or by a delivery
+// that hangs. Neither counts as activity of the relay, so without this check nothing would wake the status writer to
+// record them.
 bool StoreService::have_waiting_types_changed() {
   std::size_t waiting = 0;
   for (std::size_t at = 0; at < plan_.gates.size(); ++at)
@@ -170,6 +178,8 @@ std::unique_ptr<RelayRunner> StoreService::open_runner() {
   options.partition_owner = relay_list_entry_.partition_owner;
   options.trust_wakeups = traits_.wakes_for_all_work;
   if (traits_.spares_flash) options.relay.record_within *= 4;
+  // Workers call this hook with their own connection before each step, and now and then while they wait. It returns
+  // true if something has changed for which all workers must be woken.
   options.steer = [this](IEventRepository& own) {
     subscriptions_->start_if_needed(own);
     const bool availability_changed = shared_route_tracker_.has_availability_changed();

@@ -35,13 +35,15 @@ class StoreService {
   StoreService(const StoreService&) = delete;
   StoreService& operator=(const StoreService&) = delete;
 
-  /// Returns a report without `left`.
+  /// Delivers until a stop, the end of a drain, or a change of the rules. The report lacks `left`, which close()
+  /// returns.
   [[nodiscard]] StoreReport run();
-  /// Ends the background work, writes the final status, and returns StoreReport::left.
+  /// Ends the background work, and writes the final status. Returns the size of the backlog that is left, or nullopt if
+  /// the store has no routes or can't be read.
   [[nodiscard]] std::optional<std::uint64_t> close();
   /// After run(): the exception that has ended a source, if one did.
   [[nodiscard]] std::exception_ptr error() const { return source_error_; }
-  /// After a drain: see SharedRouteTracker::may_have_more().
+  /// After a drain: whether it may have ended early, because another store was using a shared destination.
   [[nodiscard]] bool may_have_more() const { return shared_route_tracker_.may_have_more(); }
   /// After run(): whether it has ended because the store's rules have changed, so that a new service must go on.
   [[nodiscard]] bool have_rules_changed() const { return have_rules_changed_; }
@@ -68,12 +70,14 @@ class StoreService {
 
   const bool is_drain_;
   const std::shared_ptr<SideConnection> background_connection_;
-  IEventRepository* const store_{
-      &background_connection_->get()};  ///< Once maintenance has begun, it needs the lock of `background_connection_`.
+  /// Once maintenance has begun, using it needs the lock of `background_connection_`.
+  IEventRepository* const store_{&background_connection_->get()};
   const PlanWithStoreRules plan_with_rules_;
   const StorePlan& plan_;
   const StoreTraits traits_;
-  const bool may_write_once_;  ///< The relay has routes, on a table that it or another relay could write once.
+  /// The relay has routes, and its table supports write-once delivery, in which a row is updated only after its event
+  /// was delivered. This relay need not use that mode, but must then know of others that do.
+  const bool may_write_once_;
   const RunnerOptions options_;
   const ListedRelay relay_list_entry_;
   const std::optional<WriteOnce> write_once_;

@@ -90,6 +90,8 @@ bool StoreSupervisor::try_to_open_and_serve(bool drain, bool is_first) {
   }
 }
 
+// Drops the service after an error. Returns true if the store is given up, which it is in a drain or if the error is
+// `fatal` to the whole service, and false if it is to be opened again.
 bool StoreSupervisor::note_failure(const std::string& why, bool drain, const std::exception_ptr& fatal) {
   std::unique_lock lock(mutex_);
   const std::unique_ptr<StoreService> broken = std::move(service_);
@@ -103,7 +105,9 @@ bool StoreSupervisor::note_failure(const std::string& why, bool drain, const std
   return false;
 }
 
-// Only this thread replaces service_, so it may use it without the mutex.
+// Runs and closes the open service, and adds its counts to those of earlier runs. Returns false if a new service must
+// follow: because the rules have changed, or because a drain may have left events on a route whose destination other
+// stores share. Only this thread replaces `service_`, so it may use it without the mutex.
 bool StoreSupervisor::serve(bool drain) {
   StoreReport report = service_->run();
   const RunSummary last = report.summary;
@@ -117,6 +121,8 @@ bool StoreSupervisor::serve(bool drain) {
   const bool has_more = drain ? service_->may_have_more() : service_->have_rules_changed() && !stop_.is_stopped();
   const bool goes_on = has_more && last.finished.empty() && last.store_error.empty() && !service_->error();
 
+  // Destroying a service waits for its deliveries, so that happens outside the lock. One with a stuck delivery is kept,
+  // so that the run can end, unless changed rules call for a new one.
   std::unique_ptr<StoreService> ended;
   lock.lock();
   state_.report.left = left;

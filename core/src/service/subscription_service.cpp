@@ -53,12 +53,15 @@ class SubscriptionThread final : public SubscriptionService {
     start();
   }
 
+  // Called when the routes' run has ended with `summary`. After a good drain the subscriptions are drained too, and
+  // otherwise they are stopped. Adds their results to `summary`, and returns the number of deliveries that have died.
   std::size_t end(RunSummary& summary, bool drain) override {
     if (!thread_.joinable()) return 0;
     drain&& summary.finished.empty() && summary.store_error.empty() ? runner_->drain() : runner_->stop();
     thread_.join();
     const auto finishes_only = [](const RouteOptions& route) { return route.url == kHandoverUrl; };
-    // Otherwise each event would count once more than it was delivered.
+    // The route to kHandoverUrl sends nothing, but counts each event as delivered. If there is no other route, only the
+    // subscriptions' counts are kept.
     if (std::all_of(plan_.served.routes.begin(), plan_.served.routes.end(), finishes_only)) summary.total = {};
     add(summary.total, summary_.total);
     summary.breaker_open = summary.breaker_open || summary_.breaker_open;
@@ -123,6 +126,9 @@ std::unique_ptr<SubscriptionService> serve_subscriptions(const StorePlan& plan, 
   return std::make_unique<SubscriptionThread>(plan, telemetry, std::move(on_error), std::move(may_deliver));
 }
 
+// Returns the routes for a service that was given none. If subscriptions exist or are expected, that is one route to
+// kHandoverUrl, which finishes all events unsent and leaves their delivery to the subscriptions. Throws ConfigError if
+// relays have had real routes on this store, since those would lose their events.
 std::vector<RouteOptions> route_for_subscriptions(const StorePlan& plan) {
   bool wanted = plan.connectors.expects_subscriptions || !plan.served.subscriptions.empty();
   std::vector<RouteState> known;

@@ -1,6 +1,12 @@
-// Works out the state of each event's delivery to a subscription, for listings and statistics. It follows from the
-// event's "mark" (the record of which subscriptions got it), the subscription's queue, and its "held" deliveries, which
-// are those that have failed or must wait.
+// Works out the state of each event's delivery to a subscription, for listings and statistics. No single row has that
+// state. It follows from three things:
+// - the event's "mark", its fan-out record, which lists the subscriptions that got the event and each one's "fate":
+//   given, cancelled, expired, or withdrawn together with the event;
+// - the subscription's queue, with a row for each delivery that waits to be sent;
+// - its "held" deliveries, which are those that have failed or must wait.
+//
+// A success leaves no row, so a delivery that was given and is neither queued nor held has arrived. An event without a
+// mark of its own is not fanned out yet, and the subscriptions' filters say who will get it.
 
 #include "deliveries.hpp"
 
@@ -22,7 +28,9 @@ bool filter_allows_status(const EventFilter& filter, Status status) {
          std::find(filter.statuses.begin(), filter.statuses.end(), status) != filter.statuses.end();
 }
 
-/// Returns whether the subscription will get an event that it has not been given yet. The payload may be missing.
+/// Returns whether the subscription will get an event that it has not been given yet. `is_new` says that the event is
+/// still to be fanned out. Any other event comes only while a new subscription catches up on those from before its
+/// time. If the filter needs the payload and the event was read without it, it is read here.
 bool will_receive(Transaction& txn, const Definition& definition, const Event& event, bool is_new) {
   const SubscriptionFilter& wants = definition.subscription.wants;
   if (!wants.wants_kind(event)) return false;
@@ -62,6 +70,7 @@ std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const D
         mark == marks.end() || !is_fan_out_record_of(mark->second, event, tables.has_fixed_create_time());
     const std::optional<Recipients::Fate> fate = is_new ? std::nullopt : Recipients(mark->second).find(definition.id);
     if (!fate && !will_receive(txn, definition, event, is_new)) continue;
+    // A new Delivery is `waiting`. The other states set here are provisional: a row found below overrules them.
     Delivery& delivery = found[event.id];
     if (!fate || fate == Recipients::Fate::withdrawn) continue;
     delivery.state = fate == Recipients::Fate::given     ? State::delivered
@@ -84,6 +93,8 @@ std::unordered_map<Id, Delivery> deliveries_for_events(Transaction& txn, const D
   return found;
 }
 
+// Returns the subscriptions that the events' marks name, those that want an event which is not fanned out yet, and all
+// that are still catching up on old events.
 std::vector<const Definition*> possible_recipients(Transaction& txn, std::span<const Event> events,
                                                    FanOutRecords& marks) {
   std::set<Id> ids;
@@ -136,7 +147,8 @@ std::map<Id, Tables::Counts> count_awaiting_fan_out(Transaction& txn) {
         continue;
       if (is_withdrawn(event)) continue;
       txn.catalog.find_recipients(event, recipients);
-      // A create_time east of UTC lies ahead for hours, but a route's claim has the store's own time.
+      // A create_time that was written in a local time east of UTC lies in the future for hours. The time of a route's
+      // claim, if there was one, is by the store's own clock.
       const Timestamp since = std::min({waiting_since(event), event.last_publish_time.value_or(txn.now), txn.now});
       for (const Id recipient : recipients) {
         Tables::Counts& one = counts[recipient];
@@ -196,7 +208,10 @@ EventFilter without_state_conditions(EventFilter filter) {
   return filter;
 }
 
-// Unfinished deliveries are usually few, so they are found through their own rows and not through the events.
+// Returns the next page of the subscription's deliveries that match the filter. Unfinished deliveries are usually few,
+// so they are found through their own queued and held rows, plus `coming`, the events that await fan-out. The events
+// themselves are walked instead (`by_event`) if the filter names particular ones or allows finished deliveries, which
+// have no rows. `coming` is filled at its first use, and serves the following pages too.
 DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, const EventFilter& filter,
                                 const Page& page, std::optional<Ids>& coming) {
   Tables& tables = txn.tables;
@@ -204,8 +219,8 @@ DeliveryPage find_delivery_page(Transaction& txn, const Definition& definition, 
   bool by_event = filter.event_no || filter.aggregate_id || filter.trace_id || filter.ids ||
                   filter_allows_status(filter, Status::succeeded) || filter_allows_status(filter, Status::cancelled);
   if (!by_event && filter_allows_status(filter, Status::pending)) {
-    // Where the deliveries that no relay has queued yet can't be listed, deliveries_for_events() is asked about each
-    // event.
+    // The deliveries that no relay has queued yet can't be listed if there are too many, or while the subscription
+    // catches up. The events are walked then too.
     if (!coming) coming = events_awaiting_fan_out(txn);
     const SubscriptionProgress* progress = txn.progress(definition.id);
     by_event = coming->size() == kMaxAwaitingFanOut || (progress != nullptr && progress->catch_up_to);

@@ -23,6 +23,7 @@ struct OpenLease {
   Claim claim{};
   /// The time of the last claim on the relay's stopwatch.
   Duration claimed_at{0};
+  /// The outcomes that the next transaction records, and their lines for the subscription's history of attempts.
   PendingSettlements done{};
   BatchHistory history{};
   Duration next_heartbeat_at{Duration::min()};
@@ -41,7 +42,7 @@ struct LeaseChange {
   std::int64_t version{0};
   /// Its `events` are only the newly claimed ones.
   Claim claim{};
-  Dispatcher::Passes passes{};
+  Dispatcher::Passes passes{};  ///< The flow control's permits under which those events were claimed.
   bool is_lost{false};
   Duration claimed_at{0};
 };
@@ -55,13 +56,14 @@ struct ExchangeOutcome {
   std::vector<std::pair<Id, Timestamp>> next_work_at{};
   /// The deliveries that are now dead, each as its lease and the index of its settlement.
   std::vector<std::pair<const OpenLease*, std::size_t>> dead_lettered{};
+  /// The leases whose outcomes were not recorded, because the store no longer has the lease in that version.
   std::vector<const OpenLease*> fenced{};
   /// Other relays' leases that had expired and were ended.
   std::vector<std::shared_ptr<OpenLease>> recovered{};
   /// The event ids that fan_out() has left for its next call.
   Ids fan_out_ids_left{};
-  std::size_t unmatched_event_count{0};
-  std::int64_t turn{0};
+  std::size_t unmatched_event_count{0};  ///< The number of new events that no subscription wanted.
+  std::int64_t turn{0};  ///< SharedSubscriptionState::turn, the count of write transactions, after this one.
   bool has_more_to_fan_out{false};
 };
 

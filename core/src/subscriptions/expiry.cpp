@@ -1,5 +1,6 @@
 // Ends the deliveries that have waited longer than their subscription's max_age. It also corrects the subscriptions'
-// leases and ages after the store's clock has been set.
+// leases and ages after the store's clock has been set. An unfinished delivery is either "queued" or, once it has
+// failed or must wait, "held". Both kinds of rows have the time from which their age counts.
 
 #include "expiry.hpp"
 
@@ -17,8 +18,9 @@ std::optional<Duration> max_age_of(const Catalog& catalog, Id subscription) {
   return definition != nullptr ? definition->subscription.max_age : std::nullopt;
 }
 
-/// Expires deliveries that were queued more than `max_age` ago, unless their age really counts from a later time, which
-/// is then stored. Returns how many have expired.
+/// Expires these deliveries, whose rows say that they were queued more than `max_age` ago, and returns how many have
+/// expired. A delivery is spared if its age really counts from a later time: the time for which its event is scheduled,
+/// or the time at which a wrong clock was corrected. That time is then stored, so that the next search passes it over.
 std::size_t expire_delivery_batch(Transaction& txn, Id subscription, Duration max_age, const Ids& queued,
                                   const Ids& held) {
   Tables& tables = txn.tables;
@@ -68,7 +70,8 @@ void DeliveryExpirer::find_overdue(IEventRepository& store, Catalog& catalog) {
 }
 
 std::size_t DeliveryExpirer::step(IEventRepository& store, Catalog& catalog) {
-  // After an error it waits for the next search, so that one subscription can't fail every step.
+  // The subscription is taken off the list first. After an error it then waits for the next search, and so can't fail
+  // every step.
   const Id id = subscriptions_to_expire_.extract(subscriptions_to_expire_.begin()).value();
   std::size_t expired = 0;
   bool has_more = false;

@@ -1,6 +1,18 @@
 // Fan-out: queues a delivery of each new event for every subscription that wants it, and updates the queues when an
-// event is cancelled, restored or deleted. Each event that was handled gets a "mark", a record of which subscriptions
-// got it. The "tail" is the id up to which events were last read.
+// event is cancelled, restored or deleted.
+//
+// Each event that was handled ("offered") gets a "mark", a record with a fingerprint of the event and the subscriptions
+// that got it. Applications may change events with plain SQL, so fan-out compares an event with its mark, which is safe
+// to repeat for any id:
+//
+//   the event has no mark             it is queued for the subscriptions that want it, and marked
+//   it is gone, or is another one     its unfinished deliveries are lost, and its mark is erased
+//   it is withdrawn                   its deliveries that have not begun are cancelled
+//   it is restored                    those are queued again
+//
+// An event is "withdrawn" if it was cancelled before any failure. The ids to look at come from three places: the events
+// after the "tail", which is the id up to which events were last read; the stored list of changed events (the queue
+// Tables::kChanged); and the caller, whose background scans find the rest.
 
 #include "fan_out.hpp"
 
@@ -61,6 +73,7 @@ class FanOut {
  public:
   FanOut(Transaction& txn, Ids& ids) : txn_(txn), tables_(txn.tables), candidate_ids_(ids) {}
 
+  // Returns whether there may be more to do. `candidate_ids_` is left with the ids that did not fit.
   bool run() {
     std::vector<Event> after_tail = tables_.events({}, {kMaxFanOutEvents, false, txn_.head.tail, false});
     const Ids tail = event_ids_of(after_tail);
@@ -69,6 +82,7 @@ class FanOut {
     add(tail);
     read_changed_event_ids();
     std::size_t count = plan_events_that_fit();
+    // Added predecessors sort before their followers, so what fits must be worked out again.
     while ((txn_.head.ordered || txn_.catalog.has_ordered_subscription()) && add_predecessors(count))
       count = plan_events_that_fit();
     const Tables::IdList done(candidate_ids_.data(), count);
@@ -79,7 +93,7 @@ class FanOut {
   }
 
  private:
-  // What the rule in fan_out.hpp requires for one event id.
+  // What the comparison at the top of this file requires for one event id.
   struct EventPlan {
     std::optional<Event> event{};  ///< Its payload is dropped.
     // The text of the mark to be saved.
@@ -105,7 +119,8 @@ class FanOut {
     if (!changed_ids_.empty()) add(changed_ids_);
   }
 
-  /// Returns how many of the first ids fit into this transaction, and reads those.
+  /// Returns how many of the first ids fit into this transaction, and makes their plans. Events are read in parts,
+  /// since the limits may be reached early. The parts grow, unless payloads must be read too.
   std::size_t plan_events_that_fit() {
     constexpr std::size_t kFirstPart = 32;
     const std::size_t most = std::min(candidate_ids_.size(), kMaxFanOutEvents);
@@ -123,6 +138,7 @@ class FanOut {
     return count;
   }
 
+  // Reads the events and marks of these ids, and makes a plan for each id that has none yet.
   void load(Tables::IdList ids) {
     Ids unread;
     for (const Id id : ids)
@@ -154,6 +170,7 @@ class FanOut {
                                           : subscriptions_with_deliveries_.emplace(txn_.subscriptions_with_backlog());
   }
 
+  // Fills in the plan for an event that exists. `mark` is nullptr if the event has no mark of its own.
   void compare_with_mark(Event event, std::string* mark, EventPlan& item) {
     item.is_new = mark == nullptr;
     item.is_restored = !item.is_new && !is_offered(*mark, event, fingerprints_create_time_);
@@ -166,7 +183,8 @@ class FanOut {
       item.recipients = Recipients(item.mark).restore();
     }
     if (is_withdrawn(event)) item.subscriptions_to_withdraw = item.is_new ? item.recipients : Recipients(*mark).given();
-    // An event that an operator has sent now comes with the changed ones, and has a time.
+    // The due time of a delayed event may have been changed. An event that a scan has reported may have lost its time
+    // altogether, while one that an operator has sent early is in the list of changed events and still has a time.
     if (!item.is_new && !item.is_restored && (requested_ids_.contains(event.id) || event.next_retry_time))
       item.subscriptions_to_reschedule = Recipients(*mark).given();
     item.bytes = event.event_payload.size();
@@ -276,6 +294,8 @@ void enqueue_changed(Transaction& txn, Ids events) {
   txn.changed = txn.has_enqueued_changed_events = true;
 }
 
+// Gives a new subscription one page of the events that existed before it, as far as its start and its filter include
+// them. The position is kept in its `catch_up_cursor`. Returns whether there are more.
 bool catch_up(Transaction& txn, const Definition& definition) {
   const SubscriptionProgress* before = txn.progress(definition.id);
   if (before == nullptr || !before->catch_up_to) return false;
@@ -307,8 +327,11 @@ bool catch_up(Transaction& txn, const Definition& definition) {
   return more;
 }
 
+// Replays the events for one subscription. A finished delivery is queued again, a dead one is retried, and any other is
+// left as it is. An event that is not fanned out yet is only listed as changed. Returns how many of the events the
+// subscription will get.
 std::size_t requeue_wanted_events(Transaction& txn, const Definition& definition, std::vector<Event> events) {
-  // They were read before the lock was taken, so upkeep may have removed some.
+  // They were read before the lock was taken, so maintenance may have removed some.
   const Ids ids = event_ids_of(read_events_by_ids(txn.tables, {}, event_ids_of(events), false));
   const std::unordered_set<Id> remaining(ids.begin(), ids.end());
   std::erase_if(events, [&](const Event& event) { return !remaining.contains(event.id); });

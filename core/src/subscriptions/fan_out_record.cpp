@@ -1,5 +1,9 @@
-// Reads and edits the text of an event's fan-out record (its "mark"), which has a fingerprint of the event and lists
-// the subscriptions that got it. fan_out_record.hpp describes the format.
+// Reads and edits the text of an event's fan-out record (its "mark"), which lists the subscriptions that got the event.
+//
+// The text begins with `~` if deliveries were cancelled together with the event. Eight letters follow, a fingerprint
+// that tells the event from a later one with the same id. Then comes each subscription's id, one character for the fate
+// of its delivery (Recipients::Fate), and perhaps a reason between the bytes 2 and 3. For example, `QwErTyUi3,7x` says
+// that the event was given to subscription 3, and has expired for subscription 7.
 
 #include "fan_out_record.hpp"
 
@@ -31,6 +35,7 @@ std::string new_fan_out_record(const Event& event, bool with_time) {
 
 bool is_fan_out_record_of(std::string_view mark_text, const Event& event, bool with_time) {
   if (mark_text.starts_with(kWithdrawnFlag)) mark_text.remove_prefix(1);
+  // The marks of earlier releases have no fingerprint, so they are empty or begin with a digit. They fit any event.
   const bool has_fingerprint = !mark_text.empty() && mark_text.front() > '9';
   return !has_fingerprint || mark_text.starts_with(new_fan_out_record(event, with_time));
 }
@@ -41,6 +46,8 @@ FanOutRecords read_fan_out_records(Tables& tables, Tables::IdList events) {
   return marks;
 }
 
+// Parses the first entry at or after the index `place`, skipping the flag and the fingerprint. Returns nullopt if there
+// is none.
 std::optional<Recipients::Entry> Recipients::parse_entry_at(std::size_t place) const {
   while (place < text_.size() && (text_[place] < '0' || text_[place] > '9')) ++place;
   Entry entry;
@@ -110,6 +117,8 @@ Ids Recipients::restore() {
 
 namespace waybill {
 
+// Returns whether the mark shows that fan-out is done with this event. It is not if the mark is an earlier event's, or
+// if the event's deliveries were cancelled with it and the event has been restored since.
 bool is_offered(std::string_view mark_text, const Event& event, bool with_time) {
   const bool is_restored =
       mark_text.starts_with(subscribed::kWithdrawnFlag) && event.publish_status != Status::cancelled;

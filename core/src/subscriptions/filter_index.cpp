@@ -9,6 +9,9 @@
 
 namespace waybill::subscribed {
 
+// Returns the texts at the member's path: none if it is missing, one for each element of an array, and otherwise one.
+// Each object on the way is parsed only once, and is cached under the address of its text. Of duplicate keys the last
+// counts.
 std::vector<std::string> EventJsonFields::field_values(const MemberMatch& member) {
   if (member.in_headers && !event_.event_headers) return {};
   std::string_view value = member.in_headers ? *event_.event_headers : event_.event_payload;
@@ -37,7 +40,8 @@ bool EventJsonFields::meets_all(const std::vector<MemberMatch>& conditions) {
   return std::all_of(conditions.begin(), conditions.end(), [&](const MemberMatch& one) { return meets(one); });
 }
 
-// Of several conditions, a subscription is listed under the one that the fewest others have too.
+// A subscription with conditions that have no wildcard is indexed under one of them, by member and value. The one that
+// the fewest others have too is chosen, so that a lookup yields few candidates.
 void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
   *this = {};
   std::unordered_map<std::string, std::size_t> uses;
@@ -60,6 +64,8 @@ void FilterIndex::rebuild(const std::vector<Definition>& definitions) {
   }
 }
 
+// Returns the unindexed subscriptions that want the event's "kind", which is its channel, type, aggregate type and
+// topic. The answer is cached for each kind. Conditions on members are not checked here.
 const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(const std::vector<Definition>& definitions,
                                                                      const Event& event) {
   constexpr std::size_t kMostKinds = 20'000;
@@ -74,6 +80,8 @@ const FilterIndex::DefinitionIndexes& FilterIndex::unindexed_matches(const std::
   return kind->second;
 }
 
+// Returns the positions in `definitions` of the subscriptions that want the event. The cache and the index only yield
+// candidates, which are then checked against all their conditions on members.
 std::vector<std::size_t> FilterIndex::matching(const std::vector<Definition>& definitions, const Event& event) {
   EventJsonFields members(event);
   DefinitionIndexes found = unindexed_matches(definitions, event);

@@ -1,5 +1,7 @@
 // Writes, reads and trims each subscription's history of delivery attempts. The history is lines of text, stored in two
-// "rings" of pages whose oldest page is overwritten: one for successes, and one for all other attempts.
+// "rings" of pages whose oldest page is overwritten: ring 0 for successes, and ring 1 for all other attempts. A ring's
+// newest lines are kept in the subscription's state (HistoryRing), which each batch writes anyway, and move to a page
+// when they fill one. The pages of ring `r` are numbered from `r * kHistoryPagesPerRing`.
 
 #include "history.hpp"
 
@@ -14,7 +16,7 @@
 
 // A line is `LEASE TIME TOOK RESULT EVENTS|ANSWER`, with numbers in decimal and times in microseconds. Each event is
 // written as the distance of its id from the previous one, followed by a fingerprint of two letters. The fingerprint is
-// needed because a later event may get the same id.
+// needed because a later event may get the same id. For example, `40Ab1Cd2Ef` lists the events 40, 41 and 43.
 
 namespace waybill::subscribed {
 namespace {
@@ -60,6 +62,8 @@ std::optional<AttemptResult> attempt_result(Outcome::Kind kind) {
   return std::nullopt;
 }
 
+/// One parsed line, which stands for events of one batch that had the same answer. `lease` is the version of the lease
+/// under which they were sent. It rises with each claim, and so orders attempts even if the clock was set back.
 struct HistoryLine {
   std::int64_t lease{0};
   Timestamp time{};
@@ -184,7 +188,8 @@ Ids subscriptions_with_history_before(Transaction& txn, std::size_t ring, Timest
       const std::optional<Timestamp>& oldest = progress->history[ring].oldest;
       if (!oldest || *oldest < before) (oldest ? found : unknown).push_back(one.id);
     }
-  // An earlier release that saves the state leaves out what it does not know, but the pages stay.
+  // A ring without `oldest` is usually empty. But an earlier release drops that member when it saves the state, while
+  // the pages stay, so those are looked for.
   for (const auto& [id, pages] : pages_in_ring(txn.tables, unknown, ring)) found.push_back(id);
   return found;
 }
@@ -228,6 +233,8 @@ void BatchHistory::add_expired(const BatchAttemptInfo& attempts, std::span<const
   add_lines(attempts, AttemptResult::lease_expired, {}, all);
 }
 
+// Encodes the events in as many lines as are needed for each to fit into a page. All of them have the same `start` and
+// `end`, and `last` is the last position at which another event is sure to fit.
 void BatchHistory::add_lines(const BatchAttemptInfo& attempts, AttemptResult result, std::string_view answer,
                              std::span<const Event* const> events) {
   last_attempt_time_ = attempts.time;

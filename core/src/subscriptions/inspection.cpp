@@ -1,5 +1,7 @@
 // Read-only queries on subscriptions, for statistics, health checks and commands: their state, what blocks their
-// deliveries, and which deliveries relays have leased. A "held" delivery is one that has failed or must wait.
+// deliveries, and which deliveries relays have leased. A "held" delivery is one that has failed or must wait. With
+// ordering, it may be "behind" an earlier delivery of its aggregate, which is then its "blocker". An event's "mark" is
+// its fan-out record, which lists the subscriptions that got it.
 
 #include "inspection.hpp"
 
@@ -35,6 +37,7 @@ SubscriptionStats stats_without_backlog(const Definition& definition, const Subs
           .success_percent = progress.success_percent,
           .failing_endpoint = progress.failing_endpoint,
           .endpoints_paused = progress.endpoints_paused,
+          // The state keeps only the first paused endpoint and the first limit, so each list has one element or none.
           .endpoints = std::vector(std::min<std::size_t>(progress.endpoints_paused, 1), progress.first_paused_endpoint),
           .limits = std::vector(std::min<std::size_t>(progress.first_endpoint_limit.value, 1),
                                 progress.first_endpoint_limit)};
@@ -87,6 +90,7 @@ void add_undelivered_event_ids(Transaction& txn, std::span<const Event> events, 
   for (const Definition* one : possible_recipients(txn, events, marks)) {
     const bool is_idle =
         !subscriptions_with_backlog.contains(one->id) && one->start.from == SubscriptionStart::From::now;
+    // With no unfinished delivery and nothing to catch up on, it can be owed only an event that awaits fan-out.
     if (are_offered && is_idle) continue;
     for (const auto& [event, delivery] : deliveries_for_events(txn, *one, events, marks))
       if (delivery.state != State::delivered && delivery.state != State::cancelled && delivery.state != State::expired)
@@ -107,6 +111,8 @@ std::set<Id> ids_with_held_deliveries(Transaction& txn) {
 
 }  // namespace
 
+// Returns each subscription's state, with the number of its deliveries that are behind another and the blocker of the
+// first of them. Only a sample of the held deliveries is read, or with `event` only the delivery of that event.
 std::vector<SubscriptionHealth> inspect_subscriptions(IEventRepository& store, const Event* event) {
   auto all = collect_in_read_txn<SubscriptionHealth>(store, [&](Transaction& txn,
                                                                 std::vector<SubscriptionHealth>& found) {
@@ -202,7 +208,8 @@ std::vector<SubscriptionStats> Subscriptions::stats() {
             if (!counts.oldest || (more->second.oldest && more->second.oldest < counts.oldest))
               counts.oldest = more->second.oldest;
           }
-          // Other steps of the clock count here, as they do for a route: a backlog that is stuck must not look new.
+          // Only a time from a clock that was never set is corrected. Any other step of the clock adds to the age, as
+          // it does for a route, because a backlog that is stuck must not look new.
           if (counts.oldest && *counts.oldest < kEarliestSetClock)
             counts.oldest = txn.head.age_start(*counts.oldest, txn.now);
           const SubscriptionProgress* progress = txn.progress(one.id);

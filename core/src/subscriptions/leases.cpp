@@ -1,6 +1,15 @@
 // Claims deliveries for many subscriptions in one transaction, records their outcomes, and recovers the expired leases
 // of other relays. A claim writes no row for each delivery: it lists the deliveries in the relay's lease, which is part
 // of the subscription's stored state.
+//
+// A lease has three forms here. BatchLease is the stored one, and OpenLease is what the relay keeps in memory. The
+// transaction may run again, so it changes no existing OpenLease, but collects a LeaseChange to be applied after the
+// commit. Each claim and settlement raises the lease's version, and a relay whose version is not the stored one has
+// lost the lease.
+//
+// Plain successes and claims from the queue share their SQL statements among all subscriptions. Work on "held"
+// deliveries, which have failed or must wait, is "unbatched": it needs statements for that subscription alone, so one
+// transaction does only a limited amount of it.
 
 #include "leases.hpp"
 
@@ -30,8 +39,8 @@ constexpr Duration kLongestPostponement = std::chrono::seconds{30};
 constexpr Duration kShortestPostponement = kLongestPostponement / 64;
 
 // Returns the function that postpones deliveries to failing endpoints, or nullptr if no endpoint has a limit. A
-// postponement grows with the endpoint's pause, so that a long outage costs few writes. It ends at a round time, so
-// that the postponed deliveries share their next transactions.
+// postponement grows with the endpoint's pause, so that a long outage costs few writes. It ends at a multiple of
+// `step`, so that the postponed deliveries share their next transactions.
 Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timestamp now) {
   if (!rule.endpoints && (!rule.retries || rule.retries->most.empty())) return nullptr;
   Outcome at_endpoint;
@@ -39,7 +48,7 @@ Queue::Postponement postponement(const Gate& gate, const RouteRule& rule, Timest
   return [&gate, at_endpoint, now](const Event& event) -> std::optional<Timestamp> {
     const LockedGate locked(gate);
     const FlowControl& flow = locked.flow().flow_control_for(event, at_endpoint);
-    // The deliveries to an endpoint that is only slow, or ramps up, make room by arriving.
+    // An endpoint that is only slow, or ramps up, still takes deliveries, so its backlog shrinks without this.
     if (flow.condition() == DestinationCondition::up) return std::nullopt;
     Duration step = kLongestPostponement;
     if (const Duration pause = flow.pause(now + locked.settings().clock_offset, locked.settings()); pause < step)
@@ -114,6 +123,8 @@ struct Leases::ClaimPlan {
   std::optional<Queue::CandidateSet> choice{};  ///< Without one, the subscription is left to the next transaction.
 };
 
+// Returns the lease as this transaction has left it so far. The first call copies it from `lease`, and checks whether
+// it is lost.
 LeaseChange& Leases::pending_change_of(const std::shared_ptr<OpenLease>& lease) {
   const auto [found, is_new] = exchange_outcome_.changes.try_emplace(lease->subscription);
   if (is_new)
@@ -137,6 +148,8 @@ void Leases::settle(bool all) {
   txn_.tables.dequeue_all(arrived);
 }
 
+// Records one lease's outcomes, unless the lease is lost. The queued deliveries that have succeeded are added to
+// `arrived`, for the caller to delete. The lease ends if it has no delivery left, and otherwise gets a new version.
 void Leases::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySubscription<Id>& arrived) {
   const Id id = lease->subscription;
   std::unordered_set<Id> ended;
@@ -161,6 +174,10 @@ void Leases::settle_lease(const std::shared_ptr<OpenLease>& lease, Tables::BySub
   change.version = stored.version = ++progress.version;
 }
 
+// Claims in rounds. Each takes as many of the `ready` subscriptions as the free `threads` could deliver for, and passes
+// them together through the stages below, so that they share their reads: prepare_claim() and admit() make a plan for
+// each, choose() picks the candidates, and take() leases them. `unstepped` is the time that the store's clock would
+// show had it not been set.
 void Leases::claim(std::span<const DueSubscription> ready, std::size_t threads, SharedSlots slots,
                    Timestamp unstepped) {
   bool uses_loop = false;  // All subscriptions of the SenderLoop take one thread together.
@@ -211,6 +228,7 @@ bool Leases::prepare_claim(const DueSubscription& one, Timestamp unstepped) {
         if (++unbatched_claim_count_ > kMaxUnbatchedClaims) return false;
         recover_expired_lease(one, lease);
       } else if (lease.is_exclusive) {
+        // A relay of an earlier release has it, and its lease covers the whole subscription.
         exchange_outcome_.next_work_at.emplace_back(one.id, lease.time.until);
         return false;
       }
@@ -242,7 +260,8 @@ void Leases::admit(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
   Worker& worker = *one.worker;
   const std::shared_ptr<Dispatcher> dispatcher = worker.dispatcher(txn_.now);
   const auto found = open_leases_.find(one.id);
-  // If this relay has a lease in the store but no deliveries for it, the answer to its COMMIT was lost.
+  // A lease goes on only if it still has deliveries in memory. If the store has one of this relay's without those, the
+  // answer to its COMMIT was lost, and take() replaces it.
   const bool goes_on = found != open_leases_.end() && !pending_change_of(found->second).claim.rows.empty();
   const std::shared_ptr<OpenLease> open = goes_on ? found->second : nullptr;
   if (open && (pending_change_of(open).is_lost || open->dispatcher != dispatcher)) return;
@@ -264,7 +283,8 @@ void Leases::admit(const DueSubscription& one, std::vector<ClaimPlan>& plans) {
     return;
   }
   const std::size_t most = request.limit;
-  // A window that takes few events would otherwise need a transaction for each few that must wait.
+  // The last claim met deliveries that must wait, and made them held. If only `most` were examined, a window with
+  // little room would need many transactions to get past the rest of them.
   if (worker.examines_full_batch) request.limit = dispatcher->options().claim.limit;
   InFlightDeliveries under_way(request.ordering, worker.aggregates);
   if (open)

@@ -20,8 +20,8 @@ namespace waybill::subscribed {
   return stored != nullptr && stored->version == lease.version;
 }
 
-/// One transaction claims for at most this many subscriptions, of which only a few may have
-/// Worker::needs_unbatched_claim set.
+/// One transaction claims for at most this many subscriptions. Of those, at most kMaxUnbatchedClaims may need SQL
+/// statements of their own (Worker::needs_unbatched_claim).
 inline constexpr std::size_t kMaxClaimsPerTxn = 256;
 inline constexpr std::size_t kMaxUnbatchedClaims = 16;
 

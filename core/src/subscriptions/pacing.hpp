@@ -19,6 +19,7 @@ namespace waybill::subscribed {
 template <class Scan>
 class PacedScan {
  public:
+  /// A number that changes when another connection commits, or nullopt if the store can't tell.
   using CommitCount = std::optional<std::int64_t>;
 
   /// `pacing.shortest` is the pause between two scans.
@@ -53,6 +54,8 @@ class PacedScan {
     if (!is_in_progress_) previous_scan_found_missed_ = std::exchange(current_scan_found_missed_, false);
     is_unthrottled_ = is_unthrottled_ && is_in_progress_;
     const auto& [factor, shortest, longest] = pacer_.pacing();
+    // Every step is followed by a pause in proportion to its duration. With `rests`, that is at least `shortest`: at
+    // the end of a scan, and between the pages of a scan that has found nothing lately.
     const bool rests = !is_in_progress_ || (!kIsDueScan && !current_scan_found_missed_ &&
                                             !previous_scan_found_missed_ && scan_.has_next_page());
     if (!is_unthrottled_) pacer_.end({is_busy ? 4 * factor : factor, rests ? shortest : Duration{0}, longest});
@@ -63,7 +66,9 @@ class PacedScan {
   /// commit late.
   static constexpr bool kIsDueScan = std::is_same_v<Scan, DueScan>;
 
-  /// Subscriptions must not depend on a route to find the pending rows of another program's table.
+  /// If the events are rows of another program's table, new rows must be given ids before any scan can see them. The
+  /// scan for due events does that when it starts, so that subscriptions need no route to do it. Returns whether rows
+  /// may be left.
   bool has_more_to_discover(IEventRepository& store) {
     return kIsDueScan && !scan_.has_next_page() && tables_of(store).discover(is_unthrottled_);
   }

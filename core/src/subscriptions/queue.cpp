@@ -13,7 +13,7 @@
 namespace waybill::subscribed {
 namespace {
 
-constexpr std::string_view kUnordered = "none";
+constexpr std::string_view kUnordered = "none";  // These three are stored as SubscriptionProgress::ordering_mode.
 constexpr std::string_view kOrderedBlockOnDead = "block";
 constexpr std::string_view kOrderedSkipDead = "skip";
 /// Each claim reads the deliveries that wait for the gate anew, so only this many of them stay due. More would hide
@@ -91,7 +91,7 @@ void EventCache::load(const Ids& ids, std::size_t most_bytes) {
   filter.ids = ids;
   const Page page{ids.size(), false, std::nullopt, read_mode_ == ReadMode::offered_events_with_payloads, most_bytes};
   std::vector<Event> events = tables_.events(filter, page);
-  if (!is_full(page, events))  // Else those that are missing may not have fitted.
+  if (!is_full(page, events))  // In a full page, a missing event may exist and just not have fitted.
     for (const Id id : ids) events_.try_emplace(id);
   const FanOutRecords marks =
       read_mode_ == ReadMode::events ? FanOutRecords{} : read_fan_out_records(tables_, event_ids_of(events));
@@ -133,7 +133,7 @@ std::vector<Held> Queue::due_with_followers(const ClaimRequest& request, const s
                                             std::size_t most) {
   std::vector<Held> taken;
   std::vector<Held> demoted;
-  std::unordered_map<Id, std::optional<Id>> waits_from;  // by aggregate
+  std::unordered_map<Id, std::optional<Id>> waits_from;  // For each aggregate, its first event that can't go yet.
   std::set<Id> aggregates;
   for (const Held& one : due) aggregates.insert(one.aggregate);
   for (const Held& one : due) {
@@ -180,7 +180,7 @@ std::vector<Held> Queue::first_due(const ClaimRequest& request, const InFlightDe
     claim.next_due =
         std::find_if(later, rows.end() - 1, [&](const Held& row) { return !holds_retries || !is_retry(row); })->due;
   rows.erase(later, rows.end());
-
+  // The events are needed only for limits on single endpoints. Otherwise the blank event `any` stands in for all.
   EventCache without_payloads(tables_, EventCache::ReadMode::events);
   const std::vector<const Event*> events =
       postponement ? without_payloads.read(events_of(rows), 0) : std::vector<const Event*>(rows.size());
@@ -223,7 +223,7 @@ Queue::CandidateSet Queue::choose(const ClaimRequest& request, const ClaimRound&
   std::vector<Tables::Queued>& queued = front.queued;
   std::vector<Held> due;
   if (const Timestamp first = stored.first_due.value_or(Held::kNever); first <= now)
-    due = under_way.first_due(tables_, id_, Held::kNever, 1);
+    due = under_way.first_due(tables_, id_, Held::kNever, 1);  // The first may be in flight; find one that is not.
   else if (first != Held::kNever)
     claim.next_due = first;
   if (!due.empty() && due.front().due > now) claim.next_due = std::exchange(due, {}).front().due;
@@ -233,7 +233,7 @@ Queue::CandidateSet Queue::choose(const ClaimRequest& request, const ClaimRound&
     const std::size_t most =
         std::max(std::min(shares.retries + shares.scheduled, request.limit), request.limit - queued.size());
     due = first_due(request, under_way, most, turn.postponement, claim);
-    // A held delivery may follow a queued one that is behind the followers which were passed over.
+    // If the read of the queue ended short of its end, a held delivery beyond that may follow an unseen queued one.
     const bool is_hidden = ordered && front.last_read_id && queued.size() < request.limit;
     const auto is_unseen = [&](const Held& row) { return tables_.is_before(*front.last_read_id, row.event); };
     if (is_hidden) std::erase_if(due, is_unseen);
@@ -289,12 +289,12 @@ Claim Queue::claim(CandidateSet choice, const ClaimRequest& request, const Subsc
   std::vector<Candidate>& candidates = choice.candidates;
   const std::vector<const Event*> events = read(candidates, request, cache);
   if (const SubscriptionProgress* progress = txn_.progress(id_)) claim.given_up = progress->given_up();
-
+  // With ordering, a queued candidate must not overtake a held delivery of its aggregate, so look those up.
   std::vector<Held> fresh;
   for (std::size_t at = 0; ordered && choice.has_held && at < events.size(); ++at)
     if (!candidates[at].held) fresh.push_back(candidates[at].row);
   const std::unordered_map<Id, Id> first_held = blockers(request, fresh);
-
+  // Take each candidate, or else add its held row to `waiting`, and its id to `leaving` if it was queued until now.
   std::vector<Held> waiting;
   Ids leaving;
   std::unordered_set<Id> stopped;  // These aggregates have a delivery that has to wait.
@@ -363,7 +363,7 @@ Queue::SettleResult Queue::settle(const Claim& claim, const Ids& batch, std::spa
   std::vector<Held> done_held;
   Ids leaving;
   std::vector<Held> waiting;
-  std::set<Id> moved;  // aggregates
+  std::set<Id> moved;  // The aggregates in which a delivery has died, which may unblock the next one.
   for (std::size_t place = 0; place < settlements.size(); ++place) {
     const Settlement& one = settlements[place];
     if (!claimed.contains(one.token.id)) continue;
@@ -376,7 +376,7 @@ Queue::SettleResult Queue::settle(const Claim& claim, const Ids& batch, std::spa
       is_held ? done_held.push_back(*found) : settled.to_dequeue.push_back(found->event);
       continue;
     }
-    // A claim has written no row, so one that is only released is right as it is.
+    // A claim has written no row, so a delivery that is released with its due time unchanged needs no write either.
     if (state.publish_status == Status::pending &&
         (!state.next_retry_time || (is_held && state.next_retry_time == found->due)))
       continue;
@@ -491,7 +491,7 @@ void Queue::unblock_next_held_deliveries(const std::set<Id>& aggregates) {
       if (is_behind_another(row)) heads.push_back(std::move(row));
   for (Held& row : heads) {
     row.due = txn_.now;
-    // Its wait then has no length, in case the clock is set back.
+    // A wait runs from `changed` to `due`. It gets no length, so that restart_held() adds none after a clock step.
     if (row.attempts == 0) row.changed = txn_.now;
   }
   hold(heads, {});

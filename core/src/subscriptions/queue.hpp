@@ -24,13 +24,14 @@ namespace waybill::subscribed {
 /// Caches the events that the claims of one transaction read.
 class EventCache {
  public:
-  /// What to read. The two `offered_` modes also check each event against its mark, and treat it as gone if it is not
-  /// the event that was fanned out under that id.
+  /// What to read. The two `offered_` modes also check each event against its mark (its fan-out record), and treat it
+  /// as gone if it is not the event that was fanned out under that id.
   enum class ReadMode : std::uint8_t { events, offered_events, offered_events_with_payloads };
 
   EventCache(Tables& tables, ReadMode reads) : tables_(tables), read_mode_(reads) {}
 
-  /// Returns the events in the order of `ids`, with nullptr for one that is gone. It stops early at `most_bytes`.
+  /// Returns the events in the order of `ids`, with nullptr for one that is gone. It stops early at `most_bytes`,
+  /// unless that is 0.
   [[nodiscard]] std::vector<const Event*> read(const Ids& ids, std::size_t most_bytes);
 
  private:
@@ -55,10 +56,10 @@ struct Claim {
   std::vector<bool> held{};
   Timestamp time{};
   std::uint64_t given_up{0};  ///< SubscriptionProgress::given_up() had this value at the time of the claim.
-  bool more{false};
+  bool more{false};           ///< Another claim may find more at once.
   /// The claim found deliveries that must wait, and made them held.
   bool has_deferred_deliveries{false};
-  std::optional<Timestamp> next_due{};
+  std::optional<Timestamp> next_due{};  ///< When the next held delivery falls due, if the claim has seen that.
   /// The number of due deliveries that the claim left because the gate did not admit them.
   std::size_t refused_by_gate{0};
 };
@@ -72,7 +73,7 @@ class Queue {
   /// endpoints.
   using Postponement = std::function<std::optional<Timestamp>(const Event&)>;
   struct ClaimRound {
-    std::uint64_t number{0};
+    std::uint64_t number{0};      ///< It counts the subscription's claims, for claim_shares().
     Postponement postponement{};  ///< It is set while single endpoints have limits.
   };
 
@@ -84,18 +85,25 @@ class Queue {
   struct CandidateSet {
     std::vector<Candidate> candidates{};  ///< They are in id order.
     Claim claim{};                        ///< It says whether and when there is more.
-    bool has_held{false};
+    bool has_held{false};                 ///< The subscription has held deliveries, which may block a queued candidate.
   };
 
   // A claim has two halves, so that the claims of many subscriptions can read their events together. They obey `limit`,
   // `max_bytes`, `ordering`, `dead_head`, `retry_percent` and the limits in `routes`. The caller takes the lease.
 
-  /// The first half: picks the candidates. `front` must have been read with the limit that
-  /// InFlightDeliveries::rows_to_read_for() gives for the request.
+  /// The first half: picks the candidates from the head of the queue and the held deliveries that are due, and leaves
+  /// out those in flight. `front` must have been read with the limit that InFlightDeliveries::rows_to_read_for() gives
+  /// for the request.
+  ///
+  /// Due held deliveries get the share of the limit that claim_shares() gives to retries and scheduled events, or more
+  /// if the queue leaves room. With ordering, each brings its followers along, and the earliest of all candidates are
+  /// kept.
   [[nodiscard]] CandidateSet choose(const ClaimRequest& request, const ClaimRound& turn, InFlightDeliveries& under_way,
                                     Tables::Front front);
-  /// The second half: reads the candidates' events and takes at most `most` of them. Candidates that must wait become
-  /// held.
+  /// The second half: reads the candidates' events and takes at most `most` of them. A candidate that follows a
+  /// delivery in flight is left as it is. One that must wait for anything else becomes held: without a due time if it
+  /// is behind another of its aggregate, due at its time if its event is scheduled, and due now if the gate (the flow
+  /// control) has refused it.
   [[nodiscard]] Claim claim(CandidateSet choice, const ClaimRequest& request, const Subscription& subscription,
                             EventCache& cache, std::size_t most, InFlightDeliveries& under_way);
   /// Rebuilds another relay's claim from its unfinished deliveries. Its events have no payloads.
@@ -135,7 +143,9 @@ class Queue {
   [[nodiscard]] std::vector<Held> due_with_followers(const ClaimRequest& request, const std::vector<Held>& due,
                                                      std::size_t most);
   [[nodiscard]] std::unordered_map<Id, Id> blockers(const ClaimRequest& request, const std::vector<Held>& rows);
+  /// Deletes the deliveries, and makes due those that were behind the held ones.
   void remove(const Ids& queued, const std::vector<Held>& held);
+  /// Inserts or replaces the held rows, and deletes `from_queue`, those of them that were queued until now.
   void hold(const std::vector<Held>& rows, const Ids& from_queue);
   void unblock_next_held_deliveries(const std::set<Id>& aggregates);
 

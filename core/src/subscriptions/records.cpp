@@ -181,6 +181,8 @@ Ids delta_decode_ids(const std::string& text) {
   return ids;
 }
 
+// Earlier releases write no `lease_version`, and their lease covers the whole subscription. So a missing version is
+// what marks a lease as exclusive, and must stay missing when such a lease is written back.
 void write_lease(JsonRecordWriter& writer, const BatchLease& lease) {
   writer("owner", lease.owner);
   writer("lease_version", lease.is_exclusive ? 0 : lease.version);
@@ -226,6 +228,9 @@ std::string SharedSubscriptionState::text() const {
   return writer.text();
 }
 
+// While the clock is behind the latest time that it has shown, `clock_wrong_until` is kept just above its readings. The
+// first good reading after that becomes `clock_corrected_at`. age_start() then counts the age of a delivery that was
+// queued before `clock_wrong_until` from that correction.
 void SharedSubscriptionState::observe_clock(Timestamp now) {
   if (is_behind(now, latest_clock_time)) {
     clock_wrong_until = std::max(clock_corrected_at ? now : clock_wrong_until.value_or(now), now) + Duration{1};
@@ -352,7 +357,8 @@ Ids event_ids_of(const std::vector<Event>& events) {
 }
 
 // ISubscriptionTables returns the times of queued deliveries only when reading a range. The ids are mostly neighbours,
-// so one range has many of them.
+// so one range has many of them. A range starts after a given id, so each round first walks one row backwards from the
+// next id that is wanted, to find where to start.
 std::vector<Tables::Queued> queued_among(Tables& tables, Id subscription, Tables::IdList events) {
   Ids ids = tables.queued_among(subscription, events);
   std::sort(ids.begin(), ids.end(), [&](Id a, Id b) { return tables.is_before(a, b); });
@@ -387,6 +393,9 @@ std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexce
   return waits ? event.next_retry_time : std::nullopt;
 }
 
+// The subscription's own limit comes first. A webhook then goes by its retry policy (`of_policy`, or 0 if that sets no
+// limit). Any other destination goes by the event's limit, unless that is just the column's default and the policy has
+// one.
 std::int32_t attempt_limit(const Subscription& subscription, const Event& event, std::int32_t of_policy) noexcept {
   constexpr std::int32_t kWebhookAttempts = 12;
   if (subscription.attempts) return *subscription.attempts;

@@ -20,8 +20,8 @@ using Id = Tables::Id;
 using Ids = Tables::Ids;
 using Held = Tables::Held;
 
-/// The state that all subscriptions of a store share. Every transaction reads it first, and every one that writes saves
-/// it.
+/// The state that all subscriptions of a store share, also called the "head". Every transaction reads it first, and
+/// every one that writes saves it.
 struct SharedSubscriptionState {
   /// Rises by one with each transaction that writes, so a relay can tell that others have written.
   std::int64_t turn{0};
@@ -55,8 +55,9 @@ struct Definition {
   Subscription subscription{};
   Timestamp created{};
   SubscriptionStart start{};
-  /// Only earlier releases write this: the highest id when the subscription was added. They did not mark the existing
-  /// events at that moment, so the id has to tell old events from new ones until upgrade() has marked them.
+  /// Only earlier releases write this: the highest id when the subscription was added. They gave the existing events no
+  /// fan-out records at that moment, so the id has to tell old events from new ones until upgrade_old_subscriptions()
+  /// has made those records.
   std::optional<Id> newest{};
   std::uint64_t probe_request_count{0};  ///< When it changes, relays probe the destination at once.
 
@@ -171,16 +172,18 @@ template <class Row>
 }
 /// Returns whether the delivery was attempted. If so, it goes on when its event is withdrawn.
 [[nodiscard]] inline bool has_begun(const Held& row) noexcept { return row.attempts > 0 || !row.reason.empty(); }
-/// Returns whether the delivery waits after a failure. One that an operator has retried was queued anew at its due
-/// time.
+/// Returns whether the delivery waits after a failure. One that an operator has retried keeps its reason but does not
+/// count, and is recognized by `due == queued`, since Queue::retry_now() sets both.
 [[nodiscard]] inline bool is_retry(const Held& row) noexcept {
   return !row.reason.empty() && row.due != row.queued && row.due != Held::kNever;
 }
+/// Returns whether the delivery waits for an earlier one of its aggregate.
 [[nodiscard]] inline bool is_behind_another(const Held& row) noexcept { return !row.dead && row.due == Held::kNever; }
 /// Returns the time for which the producer has scheduled the event, if that is yet to come.
 [[nodiscard]] std::optional<Timestamp> scheduled_for(const Event& event, Timestamp now) noexcept;
 
-/// Returns whether the delivery waits for a time that its event no longer has, because plain SQL has changed that.
+/// Returns whether the delivery waits for a time that its event no longer has, because plain SQL has changed that. A
+/// delivery that waits for its event's scheduled time has that time in both `due` and `queued`.
 [[nodiscard]] inline bool is_rescheduled(const Held& row, const Event& event, Timestamp now) noexcept {
   return !has_begun(row) && row.due > now && row.due == row.queued && scheduled_for(event, now) != row.due;
 }

@@ -1,6 +1,10 @@
 // Background scans that find the events which fan-out (queueing each event for the subscriptions that want it) would
 // otherwise miss, because they were committed late or changed with plain SQL. A "mark" is the record that an event has
-// been fanned out.
+// been fanned out, or "offered". The "tail" is the id up to which fan-out has read events.
+//
+// Each scan's step() reads a bounded part of the store, adds the ids that fan-out should look at to `found`, and
+// returns false at the end of the scan. The parameter `first` lets a transaction run while the store has no
+// subscription yet.
 
 #include "scans.hpp"
 
@@ -49,12 +53,16 @@ bool needs_upgrade(const Definition& definition) { return definition.newest.has_
 
 }  // namespace
 
+// Walks all pending events, for those that were not offered.
 bool PendingScan::step(Transaction& txn, Ids& found) {
   const Ids ids = txn.tables.unoffered(resume_position_, kRowsPerScanStep);
   found.insert(found.end(), ids.begin(), ids.end());
   return resume_position_.has_value();
 }
 
+// Walks the pending events in the order of their due times, and ends at the first page that reaches the future. A scan
+// begins with a small page, and reads a full one only if that is not enough. Events without a time come first, and
+// their empty `due` compares as less than any time.
 bool DueScan::step(Transaction& txn, Ids& found) {
   const auto read_page = [&](std::size_t rows) {
     const Ids ids = txn.tables.unoffered(resume_position_, rows);
@@ -66,6 +74,9 @@ bool DueScan::step(Transaction& txn, Ids& found) {
   return (resume_position_ || read_page(kDueScanFirstPageRows)) && read_page(kRowsPerScanStep);
 }
 
+// Looks for deliveries whose events are gone, cancelled or rescheduled, among those that no claim would come across.
+// For each subscription it walks the held deliveries, and then the queue if the subscription is paused or down. A step
+// ends with the first page that has any rows.
 bool DeliveryScan::step(Transaction& txn, Ids& found) {
   if (subscriptions_to_scan_.empty())
     for (const auto& [id, oldest] : txn.subscriptions_with_backlog()) subscriptions_to_scan_.push_back(id);
@@ -93,6 +104,8 @@ bool DeliveryScan::step(Transaction& txn, Ids& found) {
   return !subscriptions_to_scan_.empty();
 }
 
+// Compares the ids of all events with those of all marks, page by page. The first pass walks the events, and finds
+// those without a mark. Only if any page differed does a second pass walk the marks, to find those without an event.
 bool TableScan::step(Transaction& txn, Ids& found) {
   Tables& tables = txn.tables;
   const Tables::Walk walk{kIdsPerTableScanStep, resume_after_id_};
@@ -102,6 +115,7 @@ bool TableScan::step(Transaction& txn, Ids& found) {
   const bool differ = rows != marked;
   have_ids_and_marks_differed_ = have_ids_and_marks_differed_ || differ;
   if (differ && !ids.empty() && is_scanning_marks_) {
+    // The page of events may end before the page of marks, so the ids that it lacks are looked up to be sure.
     std::unordered_set<Id> orphans(ids.begin(), ids.end());
     for (const Id id : rows) orphans.erase(id);
     for (const Event& event : read_events_by_ids(tables, {}, Ids(orphans.begin(), orphans.end()), false))
@@ -136,7 +150,9 @@ void record_existing_events(IEventRepository& store) {
   scan_all<TableScan>(store, catalog, true);
 }
 
-// Relays of those releases marked the old events in the order of their ids. So all are marked if the newest one is.
+// Earlier releases did not mark the existing events when a subscription was added, but stored the highest id as
+// Definition::newest. This marks them, and then removes `newest`. Relays of those releases marked the old events in the
+// order of their ids, so all are marked already if the newest one is.
 void upgrade_old_subscriptions(IEventRepository& store, Catalog& catalog) {
   if (std::none_of(catalog.all().begin(), catalog.all().end(), needs_upgrade)) return;
   bool are_marked = true;

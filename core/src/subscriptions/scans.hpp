@@ -60,8 +60,8 @@ class TableScan {
 
  private:
   bool is_scanning_marks_{false};
-  bool have_ids_and_marks_differed_{
-      false};  ///< If ids and marks were the same throughout, no mark is without an event.
+  /// If ids and marks were the same throughout, no mark is without an event, and the walk over the marks is skipped.
+  bool have_ids_and_marks_differed_{false};
   std::optional<Id> resume_after_id_;
 };
 
@@ -72,7 +72,7 @@ struct ScanStep {
 };
 
 /// Runs one step of a scan in a read transaction of its own. The transaction may run again, so the step works on a copy
-/// of the scan.
+/// of the scan. With `first`, it runs even though the store has no subscription yet.
 template <class Scan>
 ScanStep scan_step(IEventRepository& store, Catalog& catalog, Scan& scan, Ids& found, bool first = false) {
   Scan next;

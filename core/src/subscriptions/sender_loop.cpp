@@ -1,6 +1,7 @@
 // An event loop in which one thread delivers to all webhook subscriptions, and the transport that opens a
-// subscription's destination at its first use. A "turn" is one non-blocking call that lets a subscription begin
-// deliveries and collect answers.
+// subscription's destination at its first use. Each subscription has a Dispatcher, which holds its claimed events and
+// runs its sender. A "turn" is one non-blocking call that lets a dispatcher begin deliveries and collect answers.
+// Between turns, the loop waits in one poller for the sockets of all senders.
 
 #include "sender_loop.hpp"
 
@@ -54,6 +55,7 @@ bool SenderLoop::add(DispatcherPtr dispatcher) {
   added_dispatchers_.push_back(std::move(dispatcher));
   if (!std::exchange(is_running_, true)) return true;
   dispatcher_added_.notify_one();
+  // Only the first addition wakes the poller, since the loop then takes the whole list.
   const std::shared_ptr<IPoller> poller = added_dispatchers_.size() == 1 ? poller_.lock() : nullptr;
   lock.unlock();
   if (poller) poller->wake();
@@ -91,6 +93,8 @@ bool SenderLoop::take_pending_dispatchers(LoopState& running) {
   return is_running_;
 }
 
+// Gives the dispatcher one turn. It leaves the loop when it has no events left, or if its sender turns out to block and
+// so needs a thread of its own.
 void SenderLoop::advance_dispatcher(LoopState& running, const Dispatcher* key) {
   const auto member = running.active_dispatchers.find(key);
   if (member == running.active_dispatchers.end()) return;
@@ -100,7 +104,7 @@ void SenderLoop::advance_dispatcher(LoopState& running, const Dispatcher* key) {
     std::unique_lock lock(mutex_);
     blocking_dispatchers_.push_back(dispatcher);
     lock.unlock();
-    return dispatcher->options().on_outcomes();  // The next step hands it out.
+    return dispatcher->options().on_outcomes();  // Wakes the relay, whose next step finds it a thread.
   }
   if (!dispatcher->deliver(Duration{0}))
     running.active_dispatchers.erase(member);

@@ -1,5 +1,6 @@
 // Implements SubscriptionRelay, whose steps deliver a store's events to all of its subscriptions. "Fan-out" is queueing
-// a delivery of each new event for every subscription that wants it.
+// a delivery of each new event for every subscription that wants it; background scans find the events that it misses. A
+// step's `room` is the number of free delivery threads, and `is_running` is false in the steps of a relay that stops.
 
 #include "waybill/subscription_relay.hpp"
 
@@ -79,7 +80,7 @@ class SubscriptionRelay::Impl {
   template <class Visit>
   void for_each_scan(Visit visit) {
     visit(due_scan_);
-    if (due_scan_.scan().stopped_early()) visit(pending_scan_);
+    if (due_scan_.scan().stopped_early()) visit(pending_scan_);  // Otherwise the due scan has seen all pending events.
     visit(delivery_scan_);
     visit(table_scan_);
   }
@@ -88,7 +89,7 @@ class SubscriptionRelay::Impl {
   bool write_with_heartbeat(const subscribed::TransactionBody& work);
   void update_outage_watch();
   void apply_gate_changes();
-  void follow(Transaction& txn);
+  void follow(Transaction& txn);  // Adopts changed definitions, and notes whether another process has written.
   void refresh_due_times(Transaction& txn);
   [[nodiscard]] bool collect_outcomes(bool all);
   [[nodiscard]] bool has_work_to_write(std::size_t room);
@@ -100,7 +101,7 @@ class SubscriptionRelay::Impl {
   void scan();
   void expire_delivery_batch();
   void run_periodic_tasks();
-  void set_next_due(Step& step, std::size_t room, Timestamp now);
+  void set_next_due(Step& step, std::size_t room, Timestamp now);  // Says in `step` when the next step is needed.
 
   IEventRepository& store_;
   subscribed::WorkerContext context_;
@@ -113,13 +114,13 @@ class SubscriptionRelay::Impl {
   subscribed::Workers workers_{context_, open_leases_, expiry_};
   std::mutex mutex_;
   bool is_stopping_{false};  ///< The mutex guards this flag.
-  std::optional<std::int64_t>
-      last_seen_turn_;  ///< The workers know all changes up to this SharedSubscriptionState::turn.
+  /// The workers know all changes up to this SharedSubscriptionState::turn, which counts write transactions.
+  std::optional<std::int64_t> last_seen_turn_;
   bool has_subscriptions_{false};
-  bool are_due_times_stale_{false};  ///< Others have written since the last refresh.
-  bool has_more_to_fan_out_{false};  ///< fan_out() has more to do.
-  subscribed::Ids ids_for_fan_out_;  ///< Scans have found these ids for fan_out().
-  std::optional<std::int64_t> commit_count_;
+  bool are_due_times_stale_{false};           ///< Others have written since the last refresh.
+  bool has_more_to_fan_out_{false};           ///< fan_out() has more to do.
+  subscribed::Ids ids_for_fan_out_;           ///< Scans have found these ids for fan_out().
+  std::optional<std::int64_t> commit_count_;  ///< It changes when another connection commits, if the store can tell.
   const Stopwatch& stopwatch_{context_.options.relay.stopwatch};
   subscribed::PacedScan<subscribed::DueScan> due_scan_{subscribed::kDueScanPacing, stopwatch_};
   subscribed::PacedScan<subscribed::PendingScan> pending_scan_{subscribed::kPendingScanPacing, stopwatch_};
@@ -127,8 +128,7 @@ class SubscriptionRelay::Impl {
   subscribed::PacedScan<subscribed::TableScan> table_scan_{subscribed::kTableScanPacing, stopwatch_};
   Pacer refresh_pacer_{subscribed::kRefreshPacing, stopwatch_};
   Duration periodic_tasks_due_at_{Duration::min()};  ///< The periodic tasks are due at this time of the stopwatch.
-  // The number of expired deliveries that were not logged yet.
-  std::size_t expired_count_{0};
+  std::size_t expired_count_{0};                     ///< The number of expired deliveries that were not logged yet.
   StepDetector clock_step_detector_;
 };
 
@@ -141,8 +141,8 @@ void SubscriptionRelay::Impl::open() {
     if (worker.subscription().configured) worker.open(store_.now());
 }
 
-// The rules are those of docs/concepts/clocks.md. After a step back the periodic tasks restart the waits that began in
-// the future.
+// If the store's clock was set back, the periodic tasks run at once, to restart the waits that now begin in the future.
+// If it was set forward, leases and ages are adjusted so that the jump does not count (docs/concepts/clocks.md).
 void SubscriptionRelay::Impl::handle_clock_step(Timestamp now) {
   const ClockReading clock = clock_step_detector_.read(now, time());
   if (clock.has_stepped_back()) {
@@ -159,8 +159,8 @@ bool SubscriptionRelay::Impl::is_heartbeat_due() const {
   return std::any_of(open_leases_.begin(), open_leases_.end(), is_due);
 }
 
-// Any write extends the leases, so that a lease need outlast only one wait for the store's lock. All are extended when
-// the first is due, so that hundreds of slow deliveries share one transaction.
+// Runs `work` in a write transaction, and returns false if the store has no subscription. If any lease is due, all are
+// extended first, so that slow deliveries share one transaction and a lease need outlast only one wait for the lock.
 bool SubscriptionRelay::Impl::write_with_heartbeat(const subscribed::TransactionBody& work) {
   const Duration length = context_.options.relay.claim.lease;
   std::optional<Duration> extended;
@@ -294,7 +294,7 @@ void SubscriptionRelay::Impl::exchange(Transaction& txn, ExchangeOutcome& done, 
     txn.head.ordered = txn.head.ordered || context_.options.relay.claim.ordering == Ordering::aggregate;
     done.has_more_to_fan_out = subscribed::fan_out(txn, done.fan_out_ids_left);
     for (const std::set<Id>* ids : {&txn.given, &done.settled})
-      for (const Id id : *ids) workers_.set_next_work_at(id, Timestamp{});
+      for (const Id id : *ids) workers_.set_next_work_at(id, Timestamp{});  // These may have work at once.
     // The clock may have been set since handle_clock_step(), as while this transaction waited for its lock.
     if (room > 0)
       leases.claim(workers_.next_to_claim(done, txn.now), room, workers_.slots(),
@@ -418,7 +418,7 @@ void SubscriptionRelay::Impl::run_periodic_tasks() {
   read_txn(store_, catalog_, [&](Transaction& txn) {
     has_later_times = is_ahead(txn.head.latest_clock_time, txn.now) || is_behind(txn.now, txn.head.latest_clock_time);
   });
-  if (!has_later_times) return;
+  if (!has_later_times) return;  // The rest restarts the waits of held deliveries after the clock was set back.
   write_with_heartbeat([&](Transaction& txn) {
     for (const auto& [id, when] : txn.tables.next_times())
       if (workers_.all().contains(id) && txn.tables.restart_held(id, txn.now + kClockTolerance, txn.now) != 0) {
@@ -453,7 +453,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
     if (const auto due = lease->dispatcher->step_due_in()) next = std::min(next, now + *due);
     result.more = result.more || !lease->done.settlements.empty();
   }
-  result.limited = are_due_times_stale_;
+  result.limited = are_due_times_stale_;  // `limited` keeps a drain from ending while work may still come.
   // If the next step follows at once, no time is needed, and finding it would cost more than the step.
   for (auto one = workers_.with_work().begin(); one != workers_.with_work().end() && !result.more; ++one) {
     const Worker& worker = *one->second;
@@ -466,7 +466,7 @@ void SubscriptionRelay::Impl::set_next_due(Step& step, std::size_t room, Timesta
       next = std::min(next, when);
     result.limited = result.limited || (worker.next_work_at <= now && open > now && !worker.gate().is_down());
   }
-  step.work_due = next;
+  step.work_due = next;  // Unlike `next_due`, it leaves out the scans.
   for_each_scan([&](const auto& scan) {
     const std::optional<Duration> left = scan.left(commit_count_);
     if (left) next = std::min(next, now + *left);

@@ -1,5 +1,10 @@
 // Implements the public class Subscriptions, with which programs add, change and remove a store's subscriptions, and
 // list, retry, replay or cancel their deliveries.
+//
+// "Fan-out" queues a delivery of each new event for the subscriptions that want it, and gives the event a "mark" that
+// lists them. A delivery that fails or must wait moves from the queue to the "held" rows. A new subscription "catches
+// up" by going through the events that existed before it. The Catalog caches all definitions, and read_txn() and
+// write_txn() may run their function more than once.
 
 #include "waybill/subscriptions.hpp"
 
@@ -34,13 +39,15 @@ void catch_up_all(IEventRepository& store, Catalog& catalog, std::string_view na
   while (more && write_txn(store, catalog, step)) continue;
 }
 
-/// `change` gets the ids of deliveries that have one of the statuses and fit the filter, and returns how many
-/// it has changed. Returns the sum.
+/// Finds the subscription's deliveries that match the filter and have one of the statuses `from`, and calls `change`
+/// with the subscription's id and their event ids, one page in each transaction. Returns the sum of what `change`
+/// returns, which is the number of deliveries that it has changed.
 std::size_t change_deliveries(IEventRepository& store, std::string_view name, EventFilter filter, StatusSet from,
                               const std::function<std::size_t(Transaction&, Id, const Ids&)>& change) {
   Catalog catalog = read_catalog_requiring(store, name);
   fan_out_all(store, catalog);  // so that deliveries which no relay has queued yet are among them
   catch_up_all(store, catalog, name);
+  // Everything was just fanned out, so find_delivery_page() need not search for events that await it.
   std::optional<Ids> coming = Ids{};
   if (filter.statuses.empty()) filter.statuses.assign(kAllStatuses.begin(), kAllStatuses.end());
   std::erase_if(filter.statuses, [&](Status status) { return !from.contains(status); });
@@ -120,7 +127,8 @@ bool Subscriptions::add(const Subscription& subscription, SubscriptionStart star
     // subscription must always catch up.
     if (std::exchange(txn.has_no_subscriptions, false) || start.from != SubscriptionStart::From::now)
       progress.catch_up_to = txn.head.tail.value_or(0);
-    // A relay may still know a revision of subscriptions that were all removed; ids are not used twice.
+    // Removing the last subscription erases the revision, which could then count up again to a value that a relay has
+    // cached. Ids are never used twice, so a revision that is derived from the id is new.
     txn.head.revision = std::max(txn.head.revision + 1, id << 32U);
   };
   write_txn(store_, catalog, insert, true);
@@ -206,7 +214,8 @@ std::size_t Subscriptions::replay(std::string_view name, const EventFilter& filt
   using namespace subscribed;
   constexpr std::size_t kBytesAtOnce = 4U << 20;
   Catalog catalog = read_catalog_requiring(store_, name);
-  // What is new goes to all subscriptions first, and in order.
+  // The replay ends at the event that is the newest now. Up to there, everything is fanned out first, so that new
+  // events reach all subscriptions in their order.
   std::optional<Id> last;
   read_txn(store_, catalog, [&](Transaction& txn) {
     for (const Id newest : txn.tables.event_ids({1, std::nullopt, true})) last = newest;

@@ -1,5 +1,8 @@
 // Runs read and write transactions on a store's subscriptions. It caches their definitions from one transaction to the
 // next (the Catalog), and saves the states that a transaction has changed.
+//
+// Each transaction first reads the "head", the one record that all subscriptions share, which is empty if the store has
+// none. Its `revision` changes with any definition, and its `turn` counts the transactions that have written.
 
 #include "transaction.hpp"
 
@@ -109,7 +112,8 @@ Tables& tables_of(IEventRepository& store) {
 
 namespace {
 
-/// Returns nullopt if the store has no subscription, unless `first` is set.
+/// Returns nullopt if the store has no subscription, unless `first` says that the first one is being added. A head is
+/// then made up, in which fan-out starts after the newest event.
 std::optional<Transaction> open_txn(Tables& tables, Catalog& catalog, Timestamp now, bool first) {
   std::optional<SharedSubscriptionState> head = SharedSubscriptionState::parse(tables.head());
   const bool is_empty = !head;
@@ -127,6 +131,7 @@ void save_progress(Transaction& txn) {
   Tables::BySubscription<std::string> states;
   for (const Id id : txn.changed_progresses) {
     const SubscriptionProgress& progress = txn.edit_progress(id);
+    // Only set_state() can tell the store that a subscription is catching up, so that no past event may be removed.
     if (progress.catch_up_to)
       txn.tables.set_state(id, progress.text(), true);
     else

@@ -42,7 +42,7 @@ class Catalog {
 };
 
 /// The state of one try at a transaction. It caches the subscriptions' states, and write_txn() saves the changed ones
-/// and the head at the end.
+/// at the end, together with `head`, the state that all subscriptions share.
 struct Transaction {
   Tables& tables;
   Catalog& catalog;
@@ -79,8 +79,8 @@ struct Transaction {
 [[nodiscard]] Tables& tables_of(IEventRepository& store);
 
 using TransactionBody = std::function<void(Transaction&)>;
-/// Runs `work` in a transaction, perhaps more than once. If the store has no subscription, it returns false without
-/// running `work`, unless `first` says that the first subscription is being added.
+/// These two run `work` in a transaction, perhaps more than once. If the store has no subscription, they return false
+/// without running `work`, unless `first` says that the first subscription is being added.
 bool read_txn(IEventRepository& store, Catalog& catalog, const TransactionBody& work, bool first = false);
 bool write_txn(IEventRepository& store, Catalog& catalog, const TransactionBody& work, bool first = false);
 /// Brings the catalog up to date. Returns false if the store has no subscription.

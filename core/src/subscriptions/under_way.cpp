@@ -1,5 +1,9 @@
 // Filters the rows that a claim reads from a subscription's queue. It leaves out the deliveries that are already in
 // flight, and their "followers": the later deliveries of the same aggregates, which must wait.
+//
+// A queued row has no aggregate, so telling a follower needs a read of its event. That is avoided until a claim has met
+// one: must_wait() then enters it in `known_aggregates_`, a cache that outlives the claim. While the cache has entries,
+// each claim reads further into the queue, in order to see past the followers.
 
 #include "under_way.hpp"
 
@@ -32,6 +36,9 @@ std::size_t InFlightDeliveries::rows_to_read_for(std::size_t most) const {
   return most + in_flight_events_.size() + followers_to_skip();
 }
 
+// Returns the first `most` of `rows` that are neither in flight nor known followers. `rows` is the head of the queue,
+// read with the limit of rows_to_read_for(). If even the longest read does not find enough, the followers are returned
+// in `followers_to_hold`, so that the claim moves them out of the queue.
 InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::vector<Tables::Queued> rows,
                                                            std::size_t most) {
   const std::size_t followers = followers_to_skip();
@@ -50,6 +57,8 @@ InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::
       if (is_follower(one))
         front.followers_to_hold.push_back(
             {.event = one.event, .aggregate = known_aggregates_.at(one.event), .queued = one.since});
+  // The cache is dropped once it is of no use: if the search for followers has found none, or if there was no search
+  // and the whole queue was read.
   if (followers > 0 ? std::erase_if(queued, is_follower) == 0 : !front.last_read_id) known_aggregates_ = {};
   if (queued.size() >= most) front.followers_to_hold.clear();
   front.has_more = queued.size() >= most || front.last_read_id;
@@ -57,6 +66,7 @@ InFlightDeliveries::Front InFlightDeliveries::first_queued(Tables& tables, std::
   return front;
 }
 
+// Makes the cache cover exactly the rows in `queued`, and reads the events of those that it lacks.
 void InFlightDeliveries::learn_aggregates(Tables& tables, std::span<const Tables::Queued> queued) {
   AggregateByEventId still_queued;
   Ids unknown;

@@ -1,5 +1,8 @@
 // A relay's state for one subscription. It follows changes of the stored definition, and builds the gate (flow control
 // and rate limit) and the dispatcher through which the subscription's events are delivered.
+//
+// A subscription is "configured" if it comes from a relay's configuration. The store then has a copy without its
+// secrets, and only the relays that have it in their configuration deliver for it.
 
 #include "worker.hpp"
 
@@ -59,6 +62,7 @@ void store_configured_subscription(IEventRepository& store, const Subscription& 
     stored.paused = std::move(pause);
   };
   Subscriptions subscriptions(store);
+  // change() fails for an unknown name, and add() for a known one. Both fail if another process adds it in between.
   while (!subscriptions.change(listed.name, restate) && !subscriptions.add(listed, start)) continue;
   if (was_stored && log)
     log(LogLevel::warning, "subscription '" + listed.name +
@@ -69,6 +73,9 @@ Worker::~Worker() {
   if (gate_ != nullptr) gate_->set_paused(true);
 }
 
+// Adopts the stored definition, or for one of this relay's configured subscriptions its own, which has the secrets. Any
+// change other than a pause replaces the gate and the dispatcher. Resuming the subscription, or an operator's request
+// for a probe (`is_tried`), ends the gate's waits. Returns whether deliveries that had to wait may go now.
 bool Worker::follow(const Definition& definition, Timestamp now) {
   const Subscription& stored = definition.subscription;
   subscription_id_ = definition.id;
@@ -86,7 +93,8 @@ bool Worker::follow(const Definition& definition, Timestamp now) {
   const bool is_changed = gate_ == nullptr || next != subscription_;
   const bool is_reopened = is_served_by_this_relay_ && (is_tried || !was_served);
   if (is_changed) {
-    if (gate_ != nullptr) gate_->set_paused(true);  // The rest of a batch under way goes by the new definition.
+    // Pausing the old gate returns the rest of a batch under way, which is then claimed under the new definition.
+    if (gate_ != nullptr) gate_->set_paused(true);
     gate_ = policy_of(next).make_gate();
     dispatcher_.reset();
     subscription_ = std::move(next);
@@ -125,6 +133,7 @@ void Worker::close_if_unused() {
 
 const std::shared_ptr<Dispatcher>& Worker::dispatcher(Timestamp now) {
   was_used_since_check_ = true;
+  // A transport keeps the secrets with which it was opened, so it is replaced when a rotated secret stops signing.
   const bool has_lost_secret = signing_secret_count_ > 1 && now >= subscription_.old_secret_until;
   if (dispatcher_ == nullptr || has_lost_secret) make_dispatcher(now);
   return dispatcher_;

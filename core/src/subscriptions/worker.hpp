@@ -52,11 +52,13 @@ class Worker {
 
   static constexpr Timestamp kNoWork = Timestamp::max();
   Timestamp next_work_at{kNoWork};  ///< A claim before this time would find nothing.
-  std::uint64_t turn{0};
-  std::int64_t last_claim_turn{
-      0};  ///< SharedSubscriptionState::turn at its last claim. The worker that has waited longest goes first.
+  std::uint64_t turn{0};            ///< It counts the claims for this subscription; see Queue::ClaimRound.
+  /// SharedSubscriptionState::turn, the count of write transactions, at its last claim. The worker that has waited
+  /// longest goes first.
+  std::int64_t last_claim_turn{0};
   /// Its last claim met held deliveries or an expired lease, which need SQL statements for this subscription alone.
   bool needs_unbatched_claim{false};
+  /// The aggregates of queued deliveries, which InFlightDeliveries caches here from one claim to the next.
   AggregateByEventId aggregates{};
   /// The last claim had Claim::has_deferred_deliveries, so the next one examines a full batch even if the window has
   /// less room.
@@ -72,7 +74,7 @@ class Worker {
   Id subscription_id_{0};
   bool is_served_by_this_relay_{false};
   bool was_used_since_check_{false};
-  std::uint64_t seen_probe_request_count_{0};  ///< Definition::tries had this value when last seen.
+  std::uint64_t seen_probe_request_count_{0};  ///< Definition::probe_request_count as last seen.
   /// The number of secrets with which the dispatcher signs.
   std::size_t signing_secret_count_{0};
   std::shared_ptr<Gate> gate_;

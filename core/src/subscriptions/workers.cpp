@@ -1,5 +1,9 @@
 // Keeps one Worker for each stored subscription, tracks which of them have work, and picks those for which the next
 // transaction claims deliveries.
+//
+// A worker's `next_work_at` is Timestamp{} if it may have work at once, and Worker::kNoWork if it has none. "Slots" are
+// the connections that all webhook subscriptions share. An "unbatched" claim needs SQL statements for its subscription
+// alone, so a transaction makes only a few of them.
 
 #include "workers.hpp"
 

@@ -27,12 +27,14 @@ class Workers {
   [[nodiscard]] std::map<Id, Worker>& all() noexcept { return workers_by_id_; }
   /// Returns the workers that may have work, now or later.
   [[nodiscard]] const std::map<Id, Worker*>& with_work() const noexcept { return workers_with_work_; }
-  /// These three read or set Worker::next_work_at, and keep with_work() in step with it. An unknown id has no work.
+  /// These two read and set Worker::next_work_at, and keep with_work() in step with it. An unknown id has no work.
   [[nodiscard]] Timestamp next_work_at(Id id) const;
   void set_next_work_at(Id id, Timestamp when);
+  /// Makes all workers of with_work() due at once, for when the times that they wait for may no longer hold.
   void make_busy_workers_due();
 
-  /// Counts the slots that the open leases use now. The methods below go by that count.
+  /// Counts the slots, the connections shared by all webhooks, that the open leases use now. The methods below go by
+  /// that count.
   void count_slots();
   [[nodiscard]] const SharedSlots& slots() const noexcept { return slots_; }
   /// Returns whether the subscription's window, and its share of the slots, take more events.
