@@ -221,6 +221,16 @@ class RelayTest(Case):
         eventually(lambda: self.world.get("events/E1")["deliveries"][0]["down"])
         self.assertIn('waybill_subscription_up{subscription="a"} 0\n', self.world.metrics())
 
+    def test_listing_a_subscription_that_is_slowed_by_429s_shows_its_limit(self):
+        busy = Receiver(lambda _: 429 if len(busy.requests) % 3 == 0 else 200)
+        self.addCleanup(busy.close)
+        self.world.waybill("rules", "preset=production")
+        self.manage("add", "a", "--to", busy.url)
+        self.world.put([event(number) for number in range(500)])
+        self.world.relay("--allow-destination", busy.url)
+        eventually(lambda: re.search(r"(?m)^limits +limited to \d+ a second",
+                                     self.world.waybill("subscriptions", "list", "a").stdout))
+
     def test_a_subscription_from_the_file_can_be_paused_and_replayed_but_not_changed_or_tested(self):
         (self.world.folder / "a.toml").write_text('[[subscription]]\nname = "a"\nto = "exec:true"\n')
         self.world.put([event(1)])

@@ -77,14 +77,16 @@ struct DrainRounds {
 void add_drain_round(Context& context, bool write_once, std::uint64_t events, DrainRounds& rounds) {
   const std::filesystem::path file = context.new_store("drain");
   const DatabaseServer* server = context.store.server();
-  const auto server_cpu_us = [&] { return server != nullptr ? server->cpu_seconds_after_flush(file) : std::nullopt; };
+  const auto server_cpu_seconds = [&] {
+    return server != nullptr ? server->cpu_seconds_after_flush(file) : std::nullopt;
+  };
   const auto each = [events](double seconds) { return seconds * 1e6 / static_cast<double>(events); };
   std::uint64_t done = 0;
   for (WaybillLoop producer(context.store.open(file)); done < events; done += 1000) {
     check_interrupt();
     producer.append(context.samples.many(1000));
   }
-  const std::optional<double> server_before = server_cpu_us();
+  const std::optional<double> server_before = server_cpu_seconds();
   const double before = cpu_seconds();
   RunnerOptions options;
   options.overlap = true;
@@ -94,7 +96,7 @@ void add_drain_round(Context& context, bool write_once, std::uint64_t events, Dr
         .total;
   }));
   rounds.relay_cpu_us.push_back(each(cpu_seconds() - before));
-  if (const std::optional<double> after = server_cpu_us(); after && server_before)
+  if (const std::optional<double> after = server_cpu_seconds(); after && server_before)
     rounds.server_cpu_us.push_back(each(*after - *server_before));
   context.store.remove(file);
 }

@@ -198,6 +198,9 @@ void print_subscription(const SubscriptionStats& one, Timestamp now, IEventRepos
   object.erase("paused");
   object["state"] = status_text(health_of({one}, store).front());
   object.update(subscription_stats_json(one, now));
+  object["limits"] = ReportJson::array();  // JSON has an object for each; people get the words of `stats`.
+  for (const EndpointLimit& limit : one.limits)
+    object["limits"].push_back((limit.endpoint.empty() ? "" : limit.endpoint + " ") + limit_text(limit));
   for (const auto& [key, value] : object.items()) {
     std::string line = key;
     line.resize(18, ' ');

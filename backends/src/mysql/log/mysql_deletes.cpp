@@ -110,14 +110,14 @@ void MysqlReader::read_deletes_ahead(const BinlogStartPosition& from) {
       by_id.emplace(logged.id, ReadAheadTable{std::move(table), std::move(decoder)});
     });
   };
-  const auto on_inserted_rows = [&](EventType type, std::string_view body, Timestamp time) {
+  const auto on_deleted_rows = [&](EventType type, std::string_view body, Timestamp time) {
     const auto found = by_id.find(ByteReader(body).little_endian(6));
     if (found == by_id.end()) return;
     auto& [table, decoder] = found->second;
     record_cancelling_deletes(table, decoder, {type, body, decoder.images}, time, true);
   };
   deletes_scanned_up_to_ =
-      history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, on_inserted_rows});
+      history_.read_deletes(from, parser_ ? parser_->table() : followed(), {take_map, on_deleted_rows});
   if (deletion_times_.size() > kMaxRememberedDeletions) deletes_scanned_up_to_.reset();
 }
 
